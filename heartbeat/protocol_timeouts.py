@@ -30,7 +30,10 @@ class Timing:
 
     @property
     def round_ms(self) -> int:
-        """The timeout of a voting round. Two rounds fit into deadtime, after which a node gives up its view."""
+        """The timeout of one round of voting on a new membership view.
+
+        Two rounds fit into deadtime, after which a node leaves a view that could not be replaced.
+        """
         return max(3 * self.resend_ms, min(2 * self.keepalive_ms, 2000, self.deadtime_ms // 3))
 
     @property
@@ -40,11 +43,16 @@ class Timing:
 
     @property
     def settle_ms(self) -> int:
-        """How long after a new view the members' reports of their reachable peers may still be outdated."""
+        """How long after a membership change the lists of reachable peers in the members' heartbeats may still be
+        outdated.
+        """
         return 2 * self.keepalive_ms
 
     def gap_ms(self, peers: int) -> int:
-        """Return the minimum interval between early heartbeats. It grows with the number of peers that process them."""
+        """Return the minimum interval between the extra heartbeats that announce a state change ahead of schedule.
+
+        The interval grows with the number of peers, because each peer must process them.
+        """
         least = min(50, max(10, self.keepalive_ms // 10))
         return max(least, min(20 * (peers - FEW_PEERS), self.keepalive_ms))
 
@@ -57,15 +65,24 @@ class Timing:
         return 2 * self.read_delay_ms(peers)
 
     def search_interval_ms(self, peers: int) -> int:
-        """Return the minimum interval between searches for a better view, which batches simultaneous updates."""
+        """Return the minimum interval between recalculations of the best possible membership.
+
+        The delay lets one calculation cover simultaneous updates from many peers.
+        """
         return min(self.resend_ms, max(0, peers - FEW_PEERS) // 2)
 
     def growth_ms(self, peers: int) -> int:
-        """Return how long a new view waits before admitting more nodes. Each view costs an election and a full join."""
+        """Return how long to wait after a membership change before admitting more nodes.
+
+        Each change costs a DC election and a rejoin of all controllers.
+        """
         return min(4 * self.keepalive_ms, 80 * max(0, peers - FEW_PEERS))
 
     def read_delay_ms(self, peers: int) -> int:
-        """Return how long reads may be delayed to batch heartbeats. A wake-up costs several times as much as a read."""
+        """Return how long socket reads may be delayed so that several heartbeats are read together.
+
+        Waking the process costs several times as much as a read.
+        """
         return min(
             self.keepalive_ms // 8, (self.deadtime_ms - self.keepalive_ms) // 16, 3 * max(0, peers - 2 * FEW_PEERS)
         )

@@ -76,9 +76,9 @@ def has_unit(unit: str) -> bool:
 
 
 def query_unit(unit: str = UNIT) -> Unit:
-    """Query the state of a unit.
+    """Query the state and the pending job of a systemd unit.
 
-    The job is queried first, so that the state reflects any job that is no longer listed.
+    The job is queried first, so that the state already shows the result of a job that has just finished.
     """
     if not SYSTEMD.is_dir():
         return Unit()

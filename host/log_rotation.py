@@ -32,9 +32,9 @@ def reopen_logs(directories: NodeDirectories) -> None:
 
 
 def _reopen_on_member(directories: NodeDirectories) -> None:
-    """Request a trial reload, which reopens the logs and applies nothing.
+    """Make the local heartbeat daemon reopen its logs, by requesting a dry-run reload that applies no changes.
 
-    After a package upgrade the running daemon is older than this code, so a new kind of request would not work.
+    A dedicated request would not work after a package upgrade, when the running daemon is older than this code.
     """
     was_running = running_status(directories) is not None
     try:

@@ -17,7 +17,10 @@ STRETCH_MAX = 4
 
 
 class PauseAwareTimeout:
-    """A running timeout that is driven by one named timer and is extended by pauses."""
+    """A timeout that does not count time during which the machine or process was paused.
+
+    It is counted down in steps by one named timer.
+    """
 
     def __init__(self, timer: str, limit_ms: int, since: Milliseconds) -> None:
         self._timer = timer
@@ -26,7 +29,7 @@ class PauseAwareTimeout:
         self._due: int = since
 
     def step(self, now: Milliseconds) -> SetTimer:
-        """Return the effect that sets the timer for the next step."""
+        """Return the `SetTimer` effect for the next step of the timeout's countdown."""
         self._due = max(now, min(now + self._step_ms, self._ends_at))
         return SetTimer(self._timer, Milliseconds(self._due))
 

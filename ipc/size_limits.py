@@ -32,7 +32,7 @@ class Limits:
 
     @property
     def message(self) -> int:
-        """The longest message between nodes: a whole document with its history."""
+        """The maximum size of a message between nodes, which must fit a whole CIB with its history."""
         return self.document + 8 * MIB
 
     @property
@@ -54,7 +54,7 @@ def limits_of(environ: Mapping[str, str]) -> Limits:
 
 
 def limits_here() -> Limits:
-    """Return the limits of this process."""
+    """Return the CIB and message size limits that apply to this process."""
     return limits_of(os.environ)
 
 

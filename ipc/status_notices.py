@@ -19,5 +19,5 @@ OTHER = Topic()
 
 
 def state_topic(name: str) -> Topic:
-    """Return the topic of a note about the state of a node or resource."""
+    """Return the topic that identifies a status notice about the state of the named node or resource."""
     return Topic("state", (name,))

@@ -24,9 +24,10 @@ class Attach(msgspec.Struct, frozen=True, tag=True):
 
 
 class ViewState(msgspec.Struct, frozen=True, tag=True):
-    """The current view number, or 0 if there is no view. It is sent to lrmd after `Attach` and on every change.
+    """The supervisor's message to lrmd with the number of the current membership view, or 0 if there is none.
 
-    lrmd rejects all action requests while the number is 0. It also rejects requests with an outdated stamp.
+    It is sent after `Attach` and on every change. lrmd rejects all action requests while the number is 0. It also
+    rejects requests from an earlier view or DC term.
     """
 
     number: int

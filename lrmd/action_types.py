@@ -27,9 +27,10 @@ STONITH = "stonith"
 
 
 def is_expected(result: Finished) -> bool:
-    """Return whether a result matches the transition key's expected exit code, or is healthy if there is no key.
+    """Return whether an operation's result is the expected one.
 
-    A probe that finds the resource active or stopped is always expected.
+    The exit code must match the one in the transition key or, if there is no key, indicate a healthy resource. A probe
+    that finds the resource active or stopped is always expected.
     """
     if result.status is not OperationStatus.DONE:
         return False

@@ -27,7 +27,10 @@ def has_failed(operation: Operation, exit_code: int) -> bool:
 
 
 def error_lines(sources: Iterable[str], operation: Operation, traits: AgentTraits | None) -> tuple[str, ...]:
-    """Return the last distinct lines of the sources, without secrets. The most informative source comes last."""
+    """Return the last distinct lines of an operation's error output, with secrets masked.
+
+    `sources` lists the collected outputs, with the most informative one last.
+    """
     text = "\n".join(sources)
     for secret in _secret_values(operation, traits):
         text = text.replace(secret, MASK)

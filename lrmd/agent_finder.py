@@ -23,7 +23,7 @@ _ALIAS = "service"
 
 
 class SecretMissing(AgentNotFound):
-    """A parameter's value is a stashed secret, and its file is missing on this node."""
+    """A parameter's value is a secret that is stored outside the CIB, and its file is missing on this node."""
 
     def __init__(self, agent: AgentName, reason: str) -> None:
         super().__init__(agent, reason, OcfExit.NOT_CONFIGURED)
@@ -67,7 +67,10 @@ class AgentFinder:
         return found.prepare(operation)
 
     def with_secrets(self, operation: Operation) -> Operation:
-        """Return the operation with its stashed secrets filled in. Raise `SecretMissing` if one is absent."""
+        """Return the operation with the values of its secret parameters read from this node's secret files.
+
+        Raise `SecretMissing` if one is absent.
+        """
         parameters = dict(operation.parameters)
         for name in [name for name, value in parameters.items() if value == MARK]:
             try:

@@ -34,7 +34,10 @@ def logged_reason(log: str, pid: int, operation: Operation, exit_code: int, *, t
 
 
 def logged_problems(log: str, pid: int) -> str:
-    """Return the warnings and errors that an agent's process logged. Joined lines of a service are split again."""
+    """Return the warnings and errors that an agent's process logged.
+
+    Service output that was joined into one log line is split into its original lines.
+    """
     return _STAMP.sub("\n", b"\n".join(_messages(log, pid, b"WARNING|ERROR|CRIT")).decode(errors="replace"))
 
 

@@ -32,7 +32,11 @@ class InvalidMetadata(ValueError):
 
 
 class ParsedMetadata(msgspec.Struct, frozen=True):
-    """An agent's parameter traits and the name of its reload action, which is empty if it has none."""
+    """The parts of an agent's meta-data that the executor uses.
+
+    These are the non-reloadable and private parameters, and the name of the reload action, which is empty if there is
+    none.
+    """
 
     traits: AgentTraits
     reload: str = ""

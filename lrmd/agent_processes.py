@@ -185,7 +185,10 @@ class AgentProcesses:
         self._send()
 
     def release_run(self, run_id: int, *, signalled: bool) -> None:
-        """Inform the worker that no more signals will be sent for this run. Only an unsignalled process is reused."""
+        """Notify the worker process that the executor will send no more signals to this agent run.
+
+        The worker reuses the run's process for another agent call only if it was never `signalled`.
+        """
         self._unsent.append((REQUEST.pack(SPOILT if signalled else FREE, run_id), []))
         self._send()
 

@@ -30,7 +30,7 @@ _OF_ROOT = ("HOME", "USER", "LOGNAME")
 
 @dataclass(frozen=True, slots=True)
 class ToolRun:
-    """One agent to be run for a tool."""
+    """An agent action that a command-line tool has asked the executor to run."""
 
     run_id: int
     launch: Launch

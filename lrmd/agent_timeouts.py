@@ -67,9 +67,10 @@ class ProcessRuns:
         limit_from: Milliseconds | None = None,
         secrets_since: int = 0,
     ) -> tuple[int, list[Effect]]:
-        """Return a new run id and the effects that record, spawn and time the run, in that order.
+        """Begin an agent run, and return its new id and the effects to perform.
 
-        For a later step of an operation, the timeout is counted from `limit_from`.
+        In order, they record the run in the run directory, spawn the agent and set its timeout. If an operation needs
+        several runs, the timeout of a later one is counted from `limit_from`.
         """
         run_id = self.next_run_id
         self.next_run_id += 1
@@ -104,7 +105,10 @@ class ProcessRuns:
         return [SignalGroup(run_id, SIGKILL), SetTimer(_name(run_id), Milliseconds(now + self._stuck_ms))]
 
     def timer(self, name: str, now: Milliseconds) -> tuple[ProcessRun | None, list[Effect]]:
-        """Escalate a run's termination by one stage when its timer fires. Also return the run if it is now stuck."""
+        """Handle an agent run's timeout timer by escalating from SIGTERM to SIGKILL.
+
+        Return the run if it has survived SIGKILL (otherwise None), and the effects to perform.
+        """
         run = self._runs.get(int(name.removeprefix(_TIMER)))
         if run is None:
             return None, []
@@ -138,7 +142,7 @@ class ProcessRuns:
 
 
 def is_run_timer(name: str) -> bool:
-    """Whether a timer of this name belongs to a run."""
+    """Return whether the named timer is the timeout timer of an agent run."""
     return name.startswith(_TIMER)
 
 

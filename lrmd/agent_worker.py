@@ -108,8 +108,8 @@ def main(descriptor: int) -> None:
 class AgentWorker:
     """Starts, pools and reaps agent processes.
 
-    A warm process is reused only after the executor has sent FREE for its previous call. Until then, a signal for that
-    call may still arrive.
+    A pooled ("warm") process is reused only after the executor has released its previous agent call with a FREE
+    message. Until then, a signal for that call may still arrive.
     """
 
     def __init__(self, control: socket.socket) -> None:
@@ -264,7 +264,10 @@ class AgentWorker:
         return _INT.unpack(unread) == (0,)
 
     def _retire_idle(self) -> None:
-        """Retire warm processes that have been idle for too long. The pool is a stack, so the oldest are first."""
+        """End the pooled agent processes that have been idle for too long.
+
+        The pool is a stack, so those idle longest come first.
+        """
         while len(self._free) > 1 and self._free[0].free_since + IDLE_S <= time.monotonic():
             self._retire(self._free[0])
 
@@ -315,7 +318,7 @@ class AgentWorker:
                 self._moved_on = time.monotonic()
 
     def _assign(self, child: _Child, call: _Call) -> bool:
-        """Send a call to a warm process. Return False if the process has exited or accepts no more calls."""
+        """Send an agent call to a pooled process. Return False if the process has exited or accepts no more calls."""
         assert child.channel is not None
         try:
             socket.send_fds(child.channel, [b"c"], call.for_agent)
@@ -329,7 +332,7 @@ class AgentWorker:
         return True
 
     def _call_ended(self, child: _Child) -> None:
-        """Handle a warm process's result, or the closing of its socket."""
+        """Handle the result of an agent call from a pooled process, or the closing of that process's socket."""
         assert child.channel is not None
         try:
             word = child.channel.recv(1)
@@ -347,7 +350,7 @@ class AgentWorker:
         self._reply(ENDED, run_id, child.pid, word[0] << 8)
 
     def _retire(self, child: _Child) -> None:
-        """Remove a warm process from the pool. It exits after its current call."""
+        """Remove a reusable agent process from the pool. The process exits after its current call."""
         if child.channel is not None:
             self._poller.unregister(child.channel)
             del self._channels[child.channel.fileno()]

@@ -18,15 +18,16 @@ CONTROLLER = "crmd"
 
 
 class ControllerChanged(Protocol):
-    """Called when a controller attached or left."""
+    """A callback for when the controller connects to the executor or disconnects."""
 
     def __call__(self, *, connected: bool) -> None: ...
 
 
 class ExecutorClients:
-    """Routes client messages. The newest privileged connection that sends `Hello("crmd")` is the controller.
+    """Routes the messages of the executor's clients.
 
-    All other clients are tools, whose requests go to `questions` and never reach the core.
+    The newest privileged connection that sends `Hello("crmd")` is the controller. All other clients are command-line
+    tools. Their requests go to the `questions` handler and never reach the executor's state machine.
     """
 
     def __init__(
@@ -72,7 +73,7 @@ class ExecutorClients:
             self._gone(connection)
 
     def report(self, message: ExecutorToController) -> None:
-        """Send to the controller."""
+        """Send a message to the controller."""
         if self._controller is not None:
             self._controller.send(encode(message))
 

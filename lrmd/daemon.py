@@ -311,9 +311,10 @@ class ExecutorDaemon:
         )
 
     def _handle_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
-        """Pass a result to the core, after a short wait for the agent's meta-data if the history needs it.
+        """Pass an agent's result to the executor's state machine.
 
-        `sources` is the unmasked error output. The meta-data names the parameters to mask.
+        If the operation history needs the agent's meta-data, wait briefly for that first. `sources` is the error
+        output, in which secrets are not masked yet. The meta-data names the parameters to mask.
         """
         agent = metadata_key(operation)
 
@@ -329,7 +330,10 @@ class ExecutorDaemon:
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:
-        """Handle an agent whose exit status is unavailable. The core is informed once the process has exited."""
+        """Handle an agent whose exit status is unavailable.
+
+        The executor's state machine is notified once the agent's process has exited.
+        """
         if is_metadata_run(run_id):
             self._traits.lost(run_id, reason)
             return
@@ -553,7 +557,10 @@ class ExecutorDaemon:
 def _once_with_deadline(
     event: AgentExited, operation: Operation, then: Callable[[], None], percent: int = 50
 ) -> Callable[[], None]:
-    """Return a function that calls `then` once. It also fires when `percent` of the operation's timeout has passed."""
+    """Return a callback that runs `then` at most once.
+
+    A timer also invokes the callback when `percent` of the operation's timeout has passed.
+    """
     limit: list[asyncio.TimerHandle] = []
 
     def once() -> None:

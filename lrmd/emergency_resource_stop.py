@@ -14,7 +14,7 @@ SELF_PROBE_KEY = "0:0:7:probed-by-the-executor"
 
 
 def stop_of(resource: ResourceQueue, default_timeout_ms: int) -> Operation:
-    """Return the stop operation for a self-stop, built from the resource's saved parameters."""
+    """Return the operation with which the executor stops a resource without a DC, built from the saved parameters."""
     return _own(resource, "stop", resource.stop_timeout_ms or default_timeout_ms, SELF_STOP_KEY)
 
 
@@ -34,7 +34,9 @@ def _own(resource: ResourceQueue, action: str, timeout_ms: int, key: str) -> Ope
 
 
 class Mode(Enum):
-    """The phase of a self-stop, which determines whose requests are accepted."""
+    """The phase of an emergency stop of all local resources, which determines the requests that the executor
+    accepts.
+    """
 
     NORMAL = "normal"
     """No self-stop is in progress, and the DC's requests are accepted."""
@@ -71,10 +73,10 @@ class SelfStop:
         self.reason = reason
 
     def refusal(self, *, stops: bool) -> Refusal | None:
-        """Return the reason to reject a request during a self-stop, or None to accept it.
+        """Return the reason to reject a request during an emergency stop of all resources, or None to accept it.
 
-        During the grace period, stops are accepted with any stamp. There is no view to check against, and a stop is
-        always safe.
+        During the grace period, stop requests are accepted whichever DC issued them. There is no membership view to
+        check them against, and a stop is always safe.
         """
         if self.mode is Mode.STOPPING:
             return Refusal(stale=False, reason=f"the executor is stopping all resources: {self.reason}")

@@ -189,7 +189,7 @@ class AgentNotRun(msgspec.Struct, frozen=True, tag=True):
 
 
 class AgentsFound(msgspec.Struct, frozen=True, tag=True):
-    """Answer to FindAgents, sorted."""
+    """Event: the sorted list of installed agents that `FindAgents` requested."""
 
     request: int
     names: tuple[AgentName, ...]
@@ -300,7 +300,7 @@ class ToSupervisor(msgspec.Struct, frozen=True, tag=True):
 
 
 class RebootNode(msgspec.Struct, frozen=True, tag=True):
-    """Effect: reboot the node, if a watchdog is armed, because a resource failed to stop during a self-stop."""
+    """Effect: reboot the node, if a watchdog is armed, because a resource failed to stop during an emergency stop."""
 
     reason: str
 

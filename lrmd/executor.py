@@ -255,7 +255,10 @@ class Executor:
         self._turns.add(resource, HistoryDeletion(message.request, message.for_good))
 
     def _disown_requests(self) -> None:
-        """Clear the request numbers of unfinished work, because they are valid only on the old connection."""
+        """Detach unfinished operations from the previous controller's requests, by clearing their request numbers.
+
+        Those numbers are valid only on the connection on which they were sent.
+        """
         for resource in self._registry.all():
             resource.disown()
         self._once.disown()

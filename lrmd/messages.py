@@ -43,11 +43,12 @@ class OperationStatus(IntEnum):
 
 
 class OrderStamp(msgspec.Struct, frozen=True, order=True):
-    """Identifies the DC, term and transition that issued a request. Stamps compare field by field, view first.
+    """Identifies the DC, election and transition from which a request to the executor comes.
 
-    `round` is the election round, since a DC whose crmd died is replaced within the same view. View 0 marks a request
-    from the local controller without a DC. Only stops and cancellations may use it, and they are accepted even outside
-    a view.
+    Stamps are compared field by field, starting with the number of the membership view. `round` is the election round,
+    since a DC whose crmd died is replaced within the same view. View 0 marks a request from the local controller
+    without a DC. Only stops and cancellations may use view 0, and they are accepted even while the node is not a
+    member.
     """
 
     view: int
@@ -157,9 +158,10 @@ class Forget(msgspec.Struct, frozen=True, tag=True):
 
 
 class RunOnce(msgspec.Struct, frozen=True, tag=True):
-    """Run an agent outside any resource's history: fence agents, meta-data. Answered with Ran.
+    """Run a fence agent or meta-data action without recording it in any resource's history. The reply is `Ran`.
 
-    Needs no stamp; parameters of the stonith class go to the agent's standard input as name=value lines.
+    The request need not come from a DC, so it has no `OrderStamp`. Parameters of the stonith class go to the agent's
+    standard input as name=value lines.
     """
 
     request: int
@@ -178,7 +180,9 @@ class KillOnce(msgspec.Struct, frozen=True, tag=True):
 
 
 class Acknowledge(msgspec.Struct, frozen=True, tag=True):
-    """The result of this call is in the CIB; lrmd need not report it again to a new crmd."""
+    """The controller's confirmation that a call's result is in the CIB, so that lrmd need not resend it to a
+    new crmd.
+    """
 
     call_id: int
 
@@ -254,14 +258,16 @@ class Accepted(msgspec.Struct, frozen=True, tag=True):
 
 
 class Refused(msgspec.Struct, frozen=True, tag=True):
-    """The request was rejected, for example because its stamp is stale or the node is leaving the cluster."""
+    """The executor rejected a request, for example because it came from a former DC or the node is leaving
+    the cluster.
+    """
 
     request: int
     reason: str
 
 
 class Forgotten(msgspec.Struct, frozen=True, tag=True):
-    """Answer to Forget; `error` is empty when it worked."""
+    """The reply to `Forget`, which deletes a resource's history. `error` is empty on success."""
 
     request: int
     resource: str
@@ -269,7 +275,7 @@ class Forgotten(msgspec.Struct, frozen=True, tag=True):
 
 
 class Ran(msgspec.Struct, frozen=True, tag=True):
-    """Answer to RunOnce."""
+    """The result of an agent action that was requested with `RunOnce`."""
 
     request: int
     exit_code: int
@@ -280,7 +286,7 @@ class Ran(msgspec.Struct, frozen=True, tag=True):
 
 
 class Agents(msgspec.Struct, frozen=True, tag=True):
-    """Answer to ListAgents, sorted."""
+    """The sorted list of installed agents, in reply to `ListAgents`."""
 
     request: int
     names: tuple[AgentName, ...]

@@ -79,7 +79,9 @@ class MetadataCache:
         return True
 
     def traits(self, agent: AgentName) -> AgentTraits | None:
-        """Return an agent's cached traits, or None if there are none or they are being refreshed."""
+        """Return an agent's non-reloadable and private parameters, or None if they are not cached or are being
+        refreshed.
+        """
         known = self._known.get(agent)
         return known[1].traits if known is not None and agent not in self._asked else None
 
@@ -137,7 +139,7 @@ class MetadataCache:
 
 
 def _identity(launch: Launch) -> Identity | None:
-    """Return the identity of an agent's current version, or None if its file does not exist."""
+    """Return a key that changes when an agent's file is replaced, or None if the file does not exist."""
     if launch.module:
         return (launch.module, "", 0, 0)
     try:

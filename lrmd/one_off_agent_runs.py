@@ -17,7 +17,11 @@ class _Once:
 
 
 class OnceRuns:
-    """Tracks `RunOnce` requests. They need no stamp and bypass the queues, so fencing never waits for resources."""
+    """Tracks one-off agent runs (`RunOnce`), such as fence agent calls.
+
+    They need not come from a DC, and they bypass the resource queues so that fencing never waits for resource
+    operations.
+    """
 
     def __init__(self, runs: ProcessRuns) -> None:
         self._runs = runs

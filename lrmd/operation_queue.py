@@ -25,7 +25,10 @@ class OperationQueues:
     """
 
     def __init__(self, out: list[Effect], registry: Registry, runs: ProcessRuns, max_parallel: int) -> None:
-        """`out` is the executor's list of effects."""
+        """Create the dispatcher for the per-resource queues.
+
+        It appends its effects to `out`, the executor's effect list.
+        """
         self._out = out
         self._registry = registry
         self._runs = runs

@@ -120,9 +120,10 @@ def without_result(request: int, call_id: int, operation: Operation) -> Finished
 
 
 def warning(result: Finished, agent: AgentName) -> Note | None:
-    """Return a log warning with a failed agent's output, or about a script without a status action, or None.
+    """Return the warning to log for an operation's result, or None if none is needed.
 
-    Many agents report the cause of a failure only on standard error, and not as an exit reason.
+    The warning either quotes a failed agent's output or reports that a script has no status action. Many agents report
+    the cause of a failure only on standard error, and not as an exit reason.
     """
     name = result.operation.resource
     if result.exit_reason == NO_STATUS:

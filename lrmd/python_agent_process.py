@@ -47,7 +47,10 @@ _execution = msgspec.msgpack.Decoder(AgentCommand)
 
 
 def serve(worker: socket.socket) -> NoReturn:
-    """Run calls from the worker until it disconnects or a call changes the process's state, then exit."""
+    """Run agent calls from the worker process in this reusable process.
+
+    Exit when the worker disconnects, or when a call has changed process state that could affect the next call.
+    """
     code = _GENERIC
     try:
         os.setsid()
@@ -89,7 +92,9 @@ def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
 
 
 def pass_gate(descriptors: Sequence[int]) -> AgentCommand:
-    """Wait until the executor releases a call, install its standard streams, and return its command."""
+    """Wait until the executor allows an agent call to start, then set up its standard streams and return its
+    command.
+    """
     request, *standard, gate = descriptors
     wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
     os.close(request)

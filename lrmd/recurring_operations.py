@@ -24,7 +24,10 @@ class RecurringSchedule:
     def __init__(
         self, out: list[Effect], registry: Registry, turns: OperationQueues, report: Callable[[Finished], None]
     ) -> None:
-        """`out` is the executor's list of effects, and `report` sends a result to the controller."""
+        """Create an empty schedule of recurring operations.
+
+        Effects are appended to `out`, the executor's effect list, and `report` sends a result to the controller.
+        """
         self._report = report
         self._out = out
         self._registry = registry
@@ -48,7 +51,9 @@ class RecurringSchedule:
             self.execute(resource, recurring, now)
 
     def execute(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
-        """Queue an execution, unless the last one still waits or runs, and set the timer for the next."""
+        """Queue a run of a recurring operation, unless the previous run is unfinished, and set the timer for the next
+        run.
+        """
         due = Milliseconds(max(recurring.anchor, now))
         following = next_due_time(recurring.anchor, recurring.operation.interval_ms, due)
         self._out.append(SetTimer(_timer(resource, recurring), following))

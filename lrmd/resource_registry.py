@@ -21,9 +21,10 @@ from lrmd.start_parameters import ExecutionStep, begun_with, from_history
 
 
 class Registry:
-    """Tracks the node's resources. Every resource that may be active is in the start order, in memory and on disk.
+    """Tracks the node's resources and the order in which they were started.
 
-    Each change appends a save effect to `out`, the executor's effect list, before any effect that depends on it.
+    Every resource that may be active is listed in that order, both in memory and on disk. Each change appends an effect
+    that saves it to `out`, the executor's effect list, before any effect that depends on the change.
     """
 
     def __init__(self, out: list[Effect]) -> None:
@@ -61,7 +62,10 @@ class Registry:
         return name in self.active
 
     def is_idle(self, but: frozenset[str]) -> bool:
-        """Return whether no resource is active or busy, ignoring those in `but` and their unkillable agents."""
+        """Return whether no resource is active or has an operation queued or running.
+
+        The resources in `but` may be active, and may have an agent that could not be killed.
+        """
         if any(name not in but for name in self.active):
             return False
         return not any(each.busy and not (each.name in but and each.is_stuck) for each in self._resources.values())
@@ -139,10 +143,11 @@ class Registry:
         resource.unknown = True
 
     def forget(self, resource: ResourceQueue, *, orderer_gone: bool, for_good: bool) -> None:
-        """Delete a resource's history. A possibly active resource stays registered, so that a self-stop finds it.
+        """Delete a resource's operation history.
 
-        `for_good` unregisters it anyway and logs a warning. With `orderer_gone`, the requesting controller has
-        disconnected, so unacknowledged results are kept for the next one.
+        A resource that may be active stays registered, so that an emergency stop still stops it. `for_good` unregisters
+        it anyway and logs a warning. With `orderer_gone`, the requesting controller has disconnected, so unacknowledged
+        results are kept for the next controller.
         """
         resource.history.clear()
         if for_good and self.is_active(resource.name):
@@ -161,8 +166,9 @@ class Registry:
         self._save_or_drop(resource)
 
     def ended_with_container(self, resource: ResourceQueue) -> None:
-        """Mark a resource as stopped with its container, and delete its history, which a new container does
-        not share.
+        """Mark a resource as stopped because its container has stopped.
+
+        Also delete its operation history, which would not apply to a new container.
         """
         self._mark_inactive(resource)
         resource.history.clear()
@@ -245,7 +251,9 @@ class Registry:
         self._out.append(SaveResource(resource.saved()))
 
     def save_head(self, newest: OrderStamp | None) -> None:
-        """Save the next call id, the newest stamp and the generation."""
+        """Save the executor's global state: the next call id, the newest DC request stamp and the node's incarnation
+        number.
+        """
         self._out.append(SaveHead(SavedHead(self._next_call_id, newest, self.generation)))
 
     def _save_or_drop(self, resource: ResourceQueue) -> None:

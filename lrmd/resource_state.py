@@ -114,7 +114,7 @@ class ResourceQueue:
 
     @property
     def busy(self) -> bool:
-        """Whether anything is waiting or running."""
+        """Whether the resource has an operation queued or running."""
         return self.running is not None or bool(self.queue)
 
     def recurring_but_expecting(self, exit_code: int | None) -> list[Recurring]:
@@ -130,7 +130,10 @@ class ResourceQueue:
         return self.running is not None and self.running.reported
 
     def update_definition(self, operation: Operation) -> None:
-        """Remember an operation's agent and parameters, for a self-stop that has no start parameters."""
+        """Remember the agent and parameters of the resource's latest operation.
+
+        An emergency stop uses them if the parameters with which the resource was started are unknown.
+        """
         self.agent = operation.agent
         self.parameters = operation.parameters
         self.meta = operation.meta

@@ -14,7 +14,10 @@ from lrmd.saved_state_files import RunDirectory, SecretValues
 
 
 class SavedSecrets:
-    """The secret values of active resources, identified by the call that used them (`StartParameters.call_id`)."""
+    """Keeps the secret parameter values with which the active resources were started.
+
+    Each resource's values are identified by the id of the call that used them (`StartParameters.call_id`).
+    """
 
     def __init__(self, finder: AgentFinder, directory: RunDirectory) -> None:
         self._finder = finder
@@ -27,14 +30,15 @@ class SavedSecrets:
         """The values passed to running agents, keyed by call id."""
 
     def load(self) -> None:
-        """Load the values that the previous executor saved."""
+        """Load the secret parameter values that the previous executor saved."""
         self._kept = {each.resource: each for each in self._directory.load_values()}
         self._wanted = {each.resource: each.call_id for each in self._kept.values()}
 
     def fill(self, note: NoteOperation, operation: Operation, since: int) -> Operation:
-        """Return the operation with its secrets filled in: the saved values of call `since`, or else the current ones.
+        """Return the operation with the values of its secret parameters filled in.
 
-        Raise `SecretMissing` if a value is unavailable.
+        Use the values that were saved for the call id `since`, if any, and otherwise the current ones. Raise
+        `SecretMissing` if a value is unavailable.
         """
         marked = [name for name, value in operation.parameters.items() if value == MARK]
         if not marked:
@@ -65,7 +69,7 @@ class SavedSecrets:
             self._directory.drop_values(resource)
 
     def ended(self, note: NoteOperation) -> None:
-        """Discard a finished call's values from memory, after its result was saved."""
+        """Discard the secret parameter values of a finished operation from memory, after its result was saved."""
         self._given.pop(note.call_id, None)
 
     def _keep(self, resource: str) -> None:

@@ -84,7 +84,7 @@ class RunDirectory:
         return recovered, {each.run_id: each.pid for each in leftovers if each.alive}
 
     def mark_finished(self) -> None:
-        """Record that this executor has completed its self-stop, and needs no replacement."""
+        """Record that this executor has finished its emergency stop of all resources, and so need not be restarted."""
         self._replace(self._root / SELF_STOP_FINISHED, b"")
 
     def save_resource(self, record: SavedResource) -> None:

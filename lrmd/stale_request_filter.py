@@ -17,11 +17,11 @@ class Refusal(NamedTuple):
 
 
 class RequestGate:
-    """Accepts only requests whose stamp is at least as new as the newest one seen.
+    """Rejects stale requests from a former DC, by comparing each request's `OrderStamp` with the newest one seen.
 
-    Safety: two DCs can coexist only with different (view, round) pairs, because each member accepts one DC per pair. A
-    request with a later pair blocks all earlier pairs, and a newly installed view blocks all earlier views. Once this
-    node has accepted a request from a new DC, no delayed request from the old DC can start here.
+    Safety: two DCs can coexist only with different (membership view, election round) pairs, because each member accepts
+    one DC per pair. A request with a later pair blocks all earlier pairs, and a newly installed view blocks all earlier
+    views. Once this node has accepted a request from a new DC, no delayed request from the old DC can start here.
     """
 
     def __init__(self) -> None:
@@ -43,7 +43,10 @@ class RequestGate:
         return self._compared_to_newest(stamp)
 
     def record_accepted(self, stamp: OrderStamp) -> bool:
-        """Record the stamp of an accepted request, and return whether it is newer than all before."""
+        """Record which DC term and transition (`stamp`) an accepted request came from.
+
+        Return whether it is the newest so far.
+        """
         if stamp.view == LOCAL_VIEW or (self.newest is not None and _key(stamp) <= _key(self.newest)):
             return False
         self.newest = stamp

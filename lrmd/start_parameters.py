@@ -60,7 +60,10 @@ class ExecutionStep(Enum):
 
 
 def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> StartParameters | None:
-    """Return the start parameters that an operation establishes, or None for a fence device."""
+    """Return an operation's agent and parameters, to be saved as those that the resource was started with.
+
+    Return None for a fence device.
+    """
     if operation.agent.standard == STONITH:
         return None
     meta = {name: value for name, value in operation.meta.items() if name in _OF_THE_INSTANCE}
@@ -68,7 +71,10 @@ def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> StartPar
 
 
 def from_history(record: SavedResource) -> StartParameters | None:
-    """Reconstruct the start parameters from the history of a record that lacks them, if possible."""
+    """Derive the parameters with which a resource was started from its saved operation history, if possible.
+
+    This is for saved records that do not contain those parameters.
+    """
     newest = max(
         (result for result in record.history if _shows_parameters(result)), key=lambda each: each.call_id, default=None
     )
@@ -135,10 +141,10 @@ def operation_for_step(operation: Operation, step: ExecutionStep, started: Start
 
 
 def as_found(operation: Operation, started: StartParameters) -> Operation:
-    """Return a probe or demote with the start parameters, so that its recorded digest reveals any later change.
+    """Return a probe or demote operation with the parameter values that the resource was started with.
 
-    Parameters that the request lacks are omitted. They may have belonged only to the start operation, and must not
-    trigger a restart.
+    The digest in the operation history then reveals any configuration change since the start. Parameters that the
+    request lacks are omitted. They may have belonged only to the start operation, and must not trigger a restart.
     """
     ran = operation_for_step(operation, ExecutionStep.STARTED, started)
     parameters = {name: value for name, value in ran.parameters.items() if name in operation.parameters}
@@ -154,9 +160,9 @@ def changed(operation: Operation, started: StartParameters) -> tuple[str, ...]:
 
 
 def _has_other_parameters(operation: Operation, started: StartParameters) -> bool:
-    """Return whether a request has different parameters.
+    """Return whether an operation's agent or parameters differ from those that the resource was started with.
 
-    The request for a deleted resource has none and so does not.
+    An operation on a deleted resource has no parameters at all, which does not count as a difference.
     """
     if operation.agent == started.agent and not operation.parameters:
         return False

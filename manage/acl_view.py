@@ -46,7 +46,9 @@ class _View:
         self._children = children
 
     def lines(self, element: Element) -> Iterator[str]:
-        """Yield the annotated lines of a top-level element of the result."""
+        """Yield the XML lines of a top-level element of a CIB query result, annotated with the user's ACL
+        permissions.
+        """
         rights = NOTHING
         for above in reversed(list(element.iterancestors())):
             rights = self._access.rights(above, rights)

@@ -160,7 +160,10 @@ def _issue(
 
 
 def fingerprint(pem: bytes) -> str:
-    """Return the SHA-256 of the first certificate in the text, in hexadecimal. Raises NotSigned."""
+    """Return the SHA-256 fingerprint of the first certificate in PEM data, in hexadecimal.
+
+    Raises `InvalidCertificate`.
+    """
     try:
         return x509.load_pem_x509_certificate(_certificate_in(pem)).fingerprint(hashes.SHA256()).hex()
     except ValueError as error:

@@ -58,7 +58,7 @@ class Backend(ABC):
         return self._known[1]
 
     def has_configuration_of(self, cib: Element) -> bool:
-        """Return whether `cib` is the latest result of `parsed` and its configuration is still current.
+        """Return whether `cib` is this backend's cached CIB and the configuration has not changed since it was parsed.
 
         Raises BackendError.
         """
@@ -70,7 +70,10 @@ class Backend(ABC):
         """Apply the requests atomically and return the result of each. Raises BackendError."""
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
-        """Return the result that the writes would have, and change nothing. Raises the BackendError of `apply`."""
+        """Return the result that the CIB writes would have, without applying them.
+
+        Raises BackendError wherever `apply` would.
+        """
         return _try_locally(_document(self.read(), f"the CIB of {self.name}"), writes, None)
 
     @abstractmethod
@@ -163,9 +166,9 @@ class LiveBackend(Backend):
         tell: Callable[[str], None] = lambda sentence: None,
         client: Client | None = None,
     ) -> None:
-        """Create a backend, optionally on the existing connection `client`.
+        """Create a backend for the running cluster, optionally on the existing connection `client`.
 
-        `timeout_s` limits the wait for each reply; 0 selects the default. The callback receives warnings.
+        `timeout_s` limits the wait for each reply, and 0 selects the default. The callback `tell` receives warnings.
         """
         self._user = user
         self._warn = tell
@@ -189,7 +192,10 @@ class LiveBackend(Backend):
             raise BackendError(error.rc, error.text, error.details) from error
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """Send the requests to the cluster. The local replica answers a single query. Raises BackendError."""
+        """Send CIB requests to the cluster and return their results.
+
+        If the only request is a query, it is answered from this node's copy of the CIB. Raises BackendError.
+        """
         try:
             if [request.op for request in requests] == ["query"]:
                 return (self._query(requests[0]),)
@@ -201,7 +207,9 @@ class LiveBackend(Backend):
         return applied.results
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
-        """Have the controller check the writes, including ACLs, quorum and votes."""
+        """Have the controller validate CIB writes without applying them, including its checks of ACLs, quorum and
+        votes.
+        """
         try:
             tried = self.client().try_writes(writes)
         except ClientError as error:

@@ -41,7 +41,10 @@ def configuration_text(data: bytes) -> str:
 
 
 def _with_masks(data: bytes) -> str:
-    """Return the configuration with each line in both real and masked form, so that a diff detects changed secrets."""
+    """Return the configuration in crm syntax, with each line in two forms: with secrets and with secrets masked.
+
+    A diff can then detect a changed secret without showing it.
+    """
     pairs = zip(_text(data, ()).splitlines(), _text(data, PATTERNS).splitlines(), strict=True)
     return "\n".join(f"{line}{_SHOWN}{shown}" for line, shown in pairs)
 

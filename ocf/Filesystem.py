@@ -208,7 +208,10 @@ def _validate(call: Call) -> None:
 
 
 def _cannot_have_started(call: Call) -> bool:
-    """Return whether the parameters rule out a successful start. Raise AgentError if this cannot be determined."""
+    """Return whether the parameters are so wrong that this resource cannot have mounted anything.
+
+    Raise AgentError if this cannot be determined.
+    """
     if not call.text("directory").startswith("/"):
         return True
     directory = _directory(call)
@@ -319,7 +322,7 @@ def _stop_timeout_s(call: Call) -> float:
 
 
 def _mount_root(call: Call) -> str | None:
-    """Return the subvolume or subdirectory that the mount options select, or None if it is given only by id."""
+    """Return the subvolume or subdirectory that the mount options select, or None if they give only a subvolume id."""
     part: str | None = "/"
     for option in _options(call):
         name, _, value = option.partition("=")

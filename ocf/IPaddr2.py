@@ -190,7 +190,10 @@ def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
 
 
 def _tolerate_invalid_address(handler: agent.Handler, nothing: Exit) -> agent.Handler:
-    """Make a stop or probe return `nothing` if the address is invalid or its network namespace does not exist."""
+    """Wrap a stop or probe handler so that it treats an unusable address as a stopped resource.
+
+    The wrapper returns the exit code `nothing` if the address is invalid or its network namespace does not exist.
+    """
 
     def guarded(call: Call) -> Exit:
         if not call.tolerant:
@@ -261,7 +264,9 @@ def _record(call: Call, wanted: WantedAddress) -> Path:
 
 
 def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
-    """Return the evidence that an address belongs to the machine, or "" if it is the resource's."""
+    """Return why an IP address is considered one of the machine's own addresses, or "" if it is the resource's virtual
+    IP.
+    """
     if read_state(_record(call, wanted)) == f"{address.index} {address.prefix}":
         return ""
     if reason := why_permanent(address, use_files=not call.text("network_namespace")):
@@ -272,7 +277,10 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 
 
 def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address]) -> None:
-    """Reject a permanent address of this node, with the exit code that also prevents a start on other nodes."""
+    """Fail if the virtual IP is one of this node's permanent addresses.
+
+    The exit code also prevents the resource from starting on other nodes.
+    """
     for address in addresses:
         if reason := _why_foreign(call, wanted, address):
             fail(Exit.NOT_CONFIGURED, f"{wanted.ip} is this node's own address ({reason}). Choose an unused address")

@@ -83,13 +83,18 @@ class Call:
     def __init__(
         self, parameters: Mapping[str, Parameter], environ: Mapping[str, str], *, tolerant: bool = False
     ) -> None:
-        """If `tolerant` is true, an invalid integer or boolean falls back to the parameter's default."""
+        """Create an agent invocation from the declared parameters and the environment.
+
+        If `tolerant` is true, an invalid integer or boolean falls back to the parameter's default.
+        """
         self._parameters = parameters
         self._environ = environ
         self.tolerant = tolerant
 
     def strict(self) -> "Call":
-        """Return the same call without tolerance for invalid values, as a start would see it."""
+        """Return a copy of this invocation that rejects invalid parameter values, as a start does, instead of using
+        defaults.
+        """
         return Call(self._parameters, self._environ)
 
     def text(self, name: str) -> str:

@@ -110,9 +110,10 @@ def _recorded_exports(call: Call) -> list[Export]:
 
 
 def _permanent(call: Call) -> list[Export]:
-    """Return the requested exports that are active because /etc/exports lists them, not because of a start.
+    """Return those of the resource's exports that are active because /etc/exports lists them.
 
-    A start by this agent records the export. A start by the agent of resource-agents sets the resource's fsid.
+    Exports that the cluster started are excluded. They are recognised by this agent's state file or, if the upstream
+    exportfs agent started them, by the resource's fsid.
     """
     table, noted = _exported(), _recorded_exports(call)
     return [

@@ -106,7 +106,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _is_covered() -> bool:
-    """Return whether a bind mount that does not come from /etc/fstab covers the node's own state directory."""
+    """Return whether the node's NFS state directory is hidden by a bind mount that does not come from /etc/fstab."""
     mounts, directory = read_mounts(), os.path.realpath(STATE)
     if sum(each.directory == directory for each in mounts) <= len(boot_devices(directory)):
         return False

@@ -76,7 +76,10 @@ def successor_in(path: Path, noted: Process | None) -> Process | None:
 
 
 def writer_of(path: Path) -> Process | None:
-    """Return the live process that a pid file names, unless it is younger than the file and has reused the number."""
+    """Return the running process that a pid file names, or None.
+
+    A process that started after the file was written has merely reused the pid, and is ignored.
+    """
     found = successor_in(path, None)
     if found is None:
         return None

@@ -68,7 +68,10 @@ def _record(call: Call, commands: list[list[str]]) -> None:
 
 
 def _add(call: Call) -> Exit:
-    """Add the missing entries. The state file lists the entries that a stop must remove."""
+    """Add the configured routes and routing rules that are missing.
+
+    Record in the state file which of them a stop must remove.
+    """
     for command in _commands(call):
         recorded = _recorded(call)
         if command in recorded:

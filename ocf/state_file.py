@@ -47,9 +47,10 @@ def head_of(path: Path) -> str | None:
 
 
 class Marker:
-    """A file whose existence means that a resource is running.
+    """A state file whose existence means that a resource is running.
 
-    A parameter can name any path. If the file there has other content, it is never overwritten or removed.
+    The path comes from a resource parameter and could name any file, so a file with unexpected content is never
+    overwritten or removed.
     """
 
     def __init__(self, call: Call, agent: str, parameter: str) -> None:
@@ -58,7 +59,7 @@ class Marker:
         self._is_default = not call.text(parameter)
 
     def read(self) -> str | None:
-        """Return the content, or None if the resource is not running."""
+        """Return the content of the state file, or None if the resource is not running."""
         if self._is_default:
             return read_state(self._path)
         text = head_of(self._path)
@@ -71,6 +72,6 @@ class Marker:
         write_state(self._path, text)
 
     def remove(self) -> None:
-        """Remove the file if it is a marker."""
+        """Remove the state file, unless its content shows that the agent did not write it."""
         if self.read() is not None:
             self._path.unlink(missing_ok=True)

@@ -159,7 +159,10 @@ def _run_check(call: Call, before: _CheckState | None) -> _CheckState:
 
 
 def _publish(call: Call, memory: _CheckState) -> Exit:
-    """Write the node attribute if it is due, and save the state. A failed write is retried by the next monitor."""
+    """Publish the health check's result as a node attribute if an update is due, and save the check's state.
+
+    A failed update is retried by the next monitor.
+    """
     if memory.told_at < 0 or time.monotonic() - memory.told_at > _REFRESH_S:
         if wrong := call_tool(_TOOL, "--name", call.text("name"), f"--update={memory.value}"):
             sys.stderr.write(f"{wrong}\n")

@@ -61,7 +61,11 @@ def _interface(name: str) -> KernelInterface | None:
 
 
 def _ours(call: Call) -> KernelInterface | None:
-    """Return the interface if a start created it. A start changes its settings before bringing it up."""
+    """Return the configured macvlan interface if this agent created it, otherwise None.
+
+    The agent sets certain sysctls before it brings the interface up, so an interface that is up without them is not the
+    agent's.
+    """
     found = _interface(call.text("name"))
     if found is None or found.kind != "macvlan" or found.mac.hex(":") != _mac(call):
         return None

@@ -54,7 +54,10 @@ def without_in_flight_conflicts(
 
 
 def _component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
-    """Return a resource's component. An implicit resource belongs to the component of its bundle or launcher."""
+    """Return the component (set of resources linked by constraints) that a resource belongs to.
+
+    An implicit resource belongs to the component of its bundle, or of the resource that hosts its guest node.
+    """
     found = components.containing(name)
     resource = cluster.by_id.get(name)
     if found is not None or resource is None or resource.removed:

@@ -49,10 +49,10 @@ A component that loses its capacity is rescheduled, and may displace others in t
 
 
 class IncrementalScheduler:
-    """Schedules successive states of one CIB, skipping the components that need no actions.
+    """Schedules successive states of one CIB, skipping each set of linked resources (component) that needs no actions.
 
-    Invariant: every component in `_resting` was settled in the last run. `_nodes` holds that run's node states, and
-    `_taken` holds the placement of all other resources.
+    Invariant: every component in `_resting` was in its desired state in the last run. `_nodes` holds that run's node
+    states, and `_taken` holds the placement of all other resources.
     """
 
     def __init__(self) -> None:
@@ -64,12 +64,14 @@ class IncrementalScheduler:
 
     @property
     def settled_count(self) -> int:
-        """The number of components that the next run may skip."""
+        """The number of independent sets of resources that need no actions, and that the next scheduler run
+        may skip.
+        """
         return len(self._settled)
 
     @property
     def components(self) -> Components:
-        """The resource components of the most recently scheduled state."""
+        """The most recently scheduled configuration, divided into sets of resources that are linked by constraints."""
         assert self._components is not None
         return self._components
 
@@ -80,7 +82,10 @@ class IncrementalScheduler:
         return other
 
     def decide(self, state: ClusterState, now: int) -> Outcome:
-        """Return the same transition as a full scheduler run. Placements, scores and ledger omit skipped resources."""
+        """Run the scheduler incrementally, and return an outcome with the same transition as a full run.
+
+        Its placements, scores and log of score changes omit the resources that were skipped.
+        """
         last, before = self._last, self._components
         self._last = None  # if this run fails, the next one is a full run
         components = before
@@ -108,7 +113,10 @@ class IncrementalScheduler:
     def _decide_part(
         self, state: ClusterState, now: int, components: Components, awake: set[str], tries: int = _TRIES
     ) -> Outcome | None:
-        """Schedule only the components in `awake`. Return None if a full run turns out to be necessary."""
+        """Schedule only the sets of linked resources named in `awake`.
+
+        Return None if a full scheduler run turns out to be necessary.
+        """
         resting = {name: rest for name, rest in self._settled.items() if name not in awake}
         if not resting:
             return None
@@ -161,7 +169,10 @@ class IncrementalScheduler:
         resting: dict[str, SettledComponent],
         confirmed: Collection[str] = (),
     ) -> Cluster:
-        """Build the working data for the components being scheduled and for clone instances that must stop."""
+        """Build the scheduler's cluster model for an incremental run.
+
+        It contains only the resources being scheduled, and those instances of skipped clones that must stop.
+        """
         part = _partial_state(state, components, resting, self._nodes)
         departures = _departures(state, resting, self._nodes)
         return read_cluster(part, now, departures=departures, confirmed=confirmed)
@@ -169,7 +180,9 @@ class IncrementalScheduler:
     def _components_to_schedule(
         self, before: Components, components: Components, last: ClusterState, state: ClusterState
     ) -> set[str] | None:
-        """Return the components that have changed or still need actions, or None if a full run is required."""
+        """Return the sets of linked resources that have changed or still need actions, or None if a full run is
+        required.
+        """
         if components.ambiguous or not same_global_inputs(last, state):
             return None
         awake: set[str] = set()
@@ -203,7 +216,7 @@ class IncrementalScheduler:
         return awake
 
     def _remember(self, cluster: Cluster, components: Components) -> None:
-        """Cache the components that need no actions, and record the placement of all other resources."""
+        """Cache the sets of linked resources that need no actions, and record the placement of all other resources."""
         found = settled_components(cluster, components, self._settled, self._nodes)
         self._settled.update(found)
         resting = {one.name for rest in found.values() for one in rest.left_out}
@@ -213,7 +226,7 @@ class IncrementalScheduler:
 def _partial_state(
     state: ClusterState, components: Components, resting: dict[str, SettledComponent], nodes: list[NodeFacts]
 ) -> ClusterState:
-    """Return a copy of the state without the components that can be skipped."""
+    """Return a copy of the cluster state without the resources that this scheduler run can skip."""
     asleep: set[str] = set()
     outermost: set[str] = set()
     leaving: dict[str, set[str]] = {}

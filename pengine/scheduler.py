@@ -102,7 +102,7 @@ def schedule(state: ClusterState, now: int, *, sanitized: bool = False, complete
 
 
 def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
-    """Complete a scheduler run on the result of `read_cluster`. See `schedule`."""
+    """Run the scheduler on a cluster model that `read_cluster` has built, and return the outcome. See `schedule`."""
     decide(cluster, complete=complete)
     graph = build_graph(cluster)
     unmet, doubled = unrunnable_notices(cluster), multiple_active_notices(cluster)

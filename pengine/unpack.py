@@ -181,7 +181,10 @@ class DocumentReader:
         *,
         as_run: bool = False,
     ) -> None:
-        """If `configured` is given, the configuration is read from it instead of `root`. It must not change."""
+        """Create a reader for the `cib` element `root`.
+
+        If `configured` is given, the configuration is read from that element instead, which must not change afterwards.
+        """
         self._as_run = as_run
         self._root = root
         self._configured = root if configured is None else configured

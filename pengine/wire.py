@@ -82,7 +82,10 @@ class Look(msgspec.Struct, frozen=True, tag="look"):
 
 
 class Trace(msgspec.Struct, frozen=True, tag="trace"):
-    """Find the causes of interruptions. Each request runs the scheduler at most once: repeat it until it succeeds."""
+    """A request to the scheduler worker to find out why resources were stopped or demoted, or nodes fenced.
+
+    Each request runs the scheduler at most once, so the sender repeats it until the reply contains the causes.
+    """
 
     interruptions: tuple[Interruption, ...]
     forget_before: int = 0
@@ -90,9 +93,9 @@ class Trace(msgspec.Struct, frozen=True, tag="trace"):
 
 
 class Seen(msgspec.Struct, frozen=True, tag="seen"):
-    """The reply to `Look` or `Trace`, with the service states and the operation results since the last `Look`.
+    """The scheduler worker's reply to a request for service states (`Look`) or for causes of interruptions (`Trace`).
 
-    `state` is the CIB version.
+    It contains the service states and the operation results since the last `Look`. `state` is the CIB version.
     """
 
     state: str = ""

@@ -46,7 +46,11 @@ class Worker:
     """
 
     def __init__(self, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
-        """`as_run` selects Pacekeeper's runtime behaviour. See `ClusterState.as_run`."""
+        """Create a scheduler worker that has no CIB yet.
+
+        `as_run` schedules as a live Pacekeeper cluster does, instead of reproducing Pacemaker's results (see
+        `ClusterState.as_run`).
+        """
         self._zone = zone
         self._as_run = as_run
         self._document: LiveDocument | None = None
@@ -87,7 +91,7 @@ class Worker:
         return None
 
     def _record(self, at_ms: int) -> None:
-        """Add the current state to the input history. The next scheduler run reuses the parsed state."""
+        """Record the current CIB state for later root cause tracing. The next scheduler run reuses the parsed state."""
         self._unrecorded_at = 0
         if at_ms and self._document is not None:
             with suppress(CibError):  # the next scheduler run reports the error

@@ -35,7 +35,10 @@ class _Tool:
 
 
 class ToolRelay:
-    """Forwards tool requests, and ensures that the current owner has been sent every unanswered one."""
+    """Forwards requests from command-line tools on a remote node to the cluster member that runs the node's connection.
+
+    If another member takes over the connection, all unanswered requests are sent to it again.
+    """
 
     def __init__(self) -> None:
         self._tools: dict[int, _Tool] = {}
@@ -46,7 +49,10 @@ class ToolRelay:
         self._holding: asyncio.TimerHandle | None = None
 
     def owner_changed(self, owner: Callable[[ToolBytes], None] | None) -> None:
-        """Resend pending requests to a new owner, or hold them if `owner` is None."""
+        """Resend the pending tool requests to `owner`, the cluster member that now runs this remote node's connection.
+
+        If `owner` is None, keep them queued.
+        """
         if self._owner is not None:
             for tool in self._tools.values():
                 self._owner_lost(tool)
@@ -59,7 +65,7 @@ class ToolRelay:
                 self._pass_on(channel, tool, request)
 
     def give_up(self) -> None:
-        """Stop waiting for an owner, and fail all pending requests."""
+        """Stop waiting for a cluster member to connect, and fail all pending tool requests."""
         if self._holding is not None:
             self._holding.cancel()
         self._holding = None
@@ -68,7 +74,7 @@ class ToolRelay:
                 _fail(tool, number, exit_codes.DISCONNECT, _NO_OWNER)
 
     def answered(self, said: ToolBytes) -> None:
-        """Forward a message from the owner to a tool."""
+        """Forward a message from the connected cluster member to a local command-line tool."""
         tool = self._tools.get(said.channel)
         if tool is not None and said.payload:
             tool.unanswered.pop(number_of(said.payload), None)

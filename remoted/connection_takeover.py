@@ -6,7 +6,9 @@ from crmd.remote_messages import Claim, Rank, Standing
 
 
 def prevails(claim: Claim, owner: Standing) -> bool:
-    """Return whether a member's claim to a remote node overrides its current, connected owner."""
+    """Return whether a connecting cluster member may take over this remote node from the member that controls
+    it now.
+    """
     other = claim.standing
     if other.member == owner.member:
         return True

@@ -23,7 +23,11 @@ UNIT = "pacekeeper-remoted.service"
 
 
 def run(directories: NodeDirectories) -> int:
-    """Stop all resources if the cluster relies on that and the daemon may not return. Return the exit code."""
+    """Stop all resources after the remote daemon has exited, if necessary, and return the exit code.
+
+    It is necessary if the cluster relies on this node to stop its own resources, unless the daemon is about to be
+    restarted.
+    """
     file = LeaseFile(directories.run)
     if not file.load().is_binding or _restart_follows():
         return exit_codes.OK

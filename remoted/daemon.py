@@ -68,7 +68,10 @@ class RemoteDaemon:
     """Passes events to the remote node's core one at a time, and performs the resulting effects."""
 
     def __init__(self, directories: NodeDirectories, log: NoteLog, context: ssl.SSLContext, systemd: str) -> None:
-        """`systemd` is the address of systemd's notification socket, or an empty string."""
+        """Set up the remote node daemon.
+
+        `systemd` is the address of systemd's notification socket, or an empty string.
+        """
         self._directories = directories
         self._log = log
         self._systemd = systemd

@@ -28,10 +28,10 @@ class MemberGone(msgspec.Struct, frozen=True, tag=True):
 
 
 class LifeBegan(msgspec.Struct, frozen=True, tag=True):
-    """A new incarnation has begun, whose executor starts with no operation history.
+    """Event: the remote node has begun a new incarnation, whose executor starts with no operation history.
 
-    This is the first event, and it recurs after each executor that was told to stop all resources. A crashed executor
-    is restarted within the same incarnation. Incarnation numbers are never reused.
+    This is the first event. It occurs again whenever the executor has exited after an instruction to stop all
+    resources. A crashed executor is restarted within the same incarnation. Incarnation numbers are never reused.
     """
 
     life: int
@@ -82,7 +82,10 @@ class OwnerChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Make the executor stop all resources and exit. A new incarnation then begins, or with `ends` the daemon exits."""
+    """Effect: make the executor stop all resources and exit.
+
+    If `ends` is set, the daemon then exits too. Otherwise it begins a new incarnation with a fresh executor.
+    """
 
     reason: str
     leave: tuple[str, ...] = ()
@@ -90,7 +93,11 @@ class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
 
 
 class LeaseChanged(msgspec.Struct, frozen=True, tag=True):
-    """Save the lease for the next daemon, and pass `Lease.backstop_at` to the executor and to systemd."""
+    """Effect: save the lease that limits how long this node runs resources without contact to the cluster.
+
+    A restarted daemon reads the saved lease. Also pass the fallback deadline `Lease.backstop_at` to the executor and to
+    systemd.
+    """
 
     lease: Lease
 

@@ -17,7 +17,10 @@ ANSWER = Agents(0, ())
 
 
 class HangWatch:
-    """Watches one executor process, with the same pause-aware timeouts as a member's controller."""
+    """Detects that an executor process has hung.
+
+    It uses the same timeouts as a cluster member's controller, which exclude time during which the machine was paused.
+    """
 
     def __init__(self, pid: int) -> None:
         self._pid = pid

@@ -49,12 +49,15 @@ def kill_orphaned_executor(directories: NodeDirectories) -> None:
 
 
 class ExecutorProcess:
-    """Starts and restarts the executor. The core always learns of an exit before any event from the next executor."""
+    """Starts and restarts the executor.
+
+    The remote node's state machine always learns of an executor's exit before it gets any event from the next one.
+    """
 
     def __init__(
         self, directories: NodeDirectories, output: Path, post: Callable[[Event], None], note: Callable[[Note], None]
     ) -> None:
-        """`output` is the executor's log file."""
+        """Prepare to run the executor process, with `output` as its log file."""
         self._directories = directories
         self._post = post
         self._note = note
@@ -83,9 +86,9 @@ class ExecutorProcess:
                     return code
 
     def send(self, message: ControllerToExecutor) -> None:
-        """Send a message to the executor.
+        """Send a message to the executor, or drop the message if no executor is connected.
 
-        If none is connected, drop it; the core already knows of the disconnection.
+        In that case, the remote node's state machine already knows of the disconnection.
         """
         if self._client is not None:
             self._client.send(Hello(CONTROLLER, message.generation) if isinstance(message, Hello) else message)
@@ -140,9 +143,9 @@ class ExecutorProcess:
         self._note(Note(note.level, note.event, note.text.replace("heartbeat", "pacekeeper-remoted"), note.fields))
 
     async def _attached(self, connection: unix_sockets.Connection) -> None:
-        """Accept a connection only from this daemon's own executor.
+        """Accept a connection only from the executor that this daemon started.
 
-        A previous daemon's stops its resources and exits.
+        An executor left by a previous daemon is rejected, and then stops its resources and exits.
         """
         if not may(connection.who, Privilege.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
             return

@@ -24,7 +24,9 @@ BACKSTOP_MS = 1000
 
 
 class LeaseState(Enum):
-    """What the cluster expects the node to do when contact is lost."""
+    """The state of a remote node's lease, which determines whether it must stop its resources when it loses the
+    cluster.
+    """
 
     NONE = "none"
     """No action is required, because fencing protects the resources or the node is not in use."""
@@ -37,7 +39,7 @@ class LeaseState(Enum):
 
 
 class Lease(msgspec.Struct, frozen=True):
-    """A lease state with its expiry time."""
+    """The lease that limits how long a remote node runs resources without contact to a cluster that has no fencing."""
 
     state: LeaseState = LeaseState.NONE
     ends_at: int = 0
@@ -55,7 +57,9 @@ class Lease(msgspec.Struct, frozen=True):
 
     @property
     def backstop_at(self) -> int:
-        """When other processes must enforce the lease, or 0 for never."""
+        """The time at which the executor and systemd enforce the lease's expiry if this daemon has not, or 0
+        for never.
+        """
         return self.ends_at + BACKSTOP_MS if self.is_held else 0
 
     def requires_stop(self, now: int) -> bool:
@@ -63,9 +67,9 @@ class Lease(msgspec.Struct, frozen=True):
         return self.state is LeaseState.REVOKED or (self.is_held and now >= self.ends_at)
 
     def after_beat(self, beat: Beat, now: int, *, is_fresh: bool) -> Lease:
-        """Return the lease after the owner's heartbeat.
+        """Return the lease updated for a heartbeat from the cluster member that controls this node.
 
-        Only a fresh one from a member that may run resources extends it.
+        The lease is extended only if the heartbeat is fresh and that member is allowed to run resources.
         """
         if self.state is LeaseState.REVOKED:
             return self

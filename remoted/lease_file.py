@@ -21,7 +21,10 @@ class _Record(msgspec.Struct, frozen=True):
 
 
 class LeaseFile:
-    """One record of fixed size. It is overwritten in place, which still works when the file system is full."""
+    """The file that stores a remote node's lease across daemon restarts.
+
+    It holds one fixed-size record that is overwritten in place, which still works when the file system is full.
+    """
 
     def __init__(self, run: Path) -> None:
         self._path = run / NAME

@@ -80,7 +80,10 @@ class RemoteMachine:
     """The state machine of a remote node. `remoted.events` defines its events and effects."""
 
     def __init__(self, lease: Lease = NO_LEASE) -> None:
-        """`lease` is the last lease that an earlier daemon saved since the machine booted."""
+        """Create the state machine of a remote node.
+
+        `lease` is the last lease that an earlier daemon saved since the machine booted.
+        """
         self._out: list[Effect] = []
         self._outbox: Outbox[NodeEffect] = Outbox()
         self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
@@ -97,7 +100,7 @@ class RemoteMachine:
 
     @property
     def owner(self) -> str:
-        """The name of the member that owns this node, or an empty string."""
+        """The name of the cluster member that runs this remote node's connection, or an empty string."""
         return self._owner.standing.member if self._owner is not None else ""
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
@@ -195,7 +198,9 @@ class RemoteMachine:
         self._out += [ToMember(link, Owned(reason)), EndLink(link)]
 
     def _disown(self, reason: str) -> None:
-        """Disconnect the current owner, if any, and send it `reason` unless that is empty."""
+        """Disconnect the cluster member that controls this remote node, if any, and send it `reason` unless that is
+        empty.
+        """
         owner, self._owner = self._owner, None
         if owner is None:
             return
@@ -218,7 +223,8 @@ class RemoteMachine:
     def _on_request(self, order: ToMachine, *, current: bool) -> None:
         """Handle a request from the DC.
 
-        Drop action requests that predate the latest join, which the DC treats as failed.
+        Action requests that were issued before this node last joined are dropped, because the DC already treats them as
+        failed.
         """
         if isinstance(order, Recorded):
             if current:
@@ -248,7 +254,10 @@ class RemoteMachine:
         self._out += [LeaseChanged(lease), timer]
 
     def _enforce_lease(self) -> None:
-        """Stop all resources if the lease is over. This precedes every event, so a late beat cannot revive a lease."""
+        """Stop all resources if this node's lease from the cluster has ended.
+
+        The check runs before every event, so that a late heartbeat cannot renew an expired lease.
+        """
         if self._drain_reason or not self._lease.requires_stop(self._now):
             return
         if self._lease.is_held:
@@ -277,7 +286,10 @@ class RemoteMachine:
         self._send_to_owner(RemoteState(self._incarnation, self._number, table, unrecorded, in_flight, self._stopping))
 
     def _send_to_owner(self, message: MachineToMember) -> None:
-        """Send a message to the owner if it has joined. Otherwise the next join reports the same information."""
+        """Send a message to the cluster member that controls this node, if this node has joined the cluster through it.
+
+        Otherwise drop the message, because the next join reports the same information.
+        """
         if self._owner is not None and self._owner.joined:
             self._out.append(ToMember(self._owner.link, message))
 

@@ -25,7 +25,7 @@ class SecretStore:
         self._last = Secrets("", {})
 
     def receive(self, secrets: Secrets) -> None:
-        """Hold the secrets for the owner's next action request."""
+        """Keep received secret parameter values in memory for the next action request from the cluster."""
         self._last = secrets
 
     def before_request(self, message: ControllerToExecutor) -> None:

@@ -88,7 +88,10 @@ class DeviceRuns:
         return next((n for n, r in self._runs.items() if r.purpose == "metadata" and r.device.agent == agent), None)
 
     def end(self, number: int) -> tuple[DeviceRun | None, list[RunEffect]]:
-        """Remove a finished call and return it with the effects. The call is None if it was already abandoned."""
+        """Remove a finished fence agent call from the queue, and return (call, effects).
+
+        The call is None if it had already been abandoned.
+        """
         run = self._runs.pop(number, None)
         return run, [CancelTimer(_guard(number))] if run is not None else []
 
@@ -98,7 +101,7 @@ class DeviceRuns:
         return run, [KillAgent(number)] if run is not None else []
 
     def started(self) -> list[int]:
-        """The numbers of the agents that are running, oldest first."""
+        """The run numbers of the fence agent calls that are running, oldest first."""
         return [run.number for run in self._runs.values() if run.started is not None]
 
     def kill(self, job: int) -> list[RunEffect]:

@@ -46,10 +46,10 @@ _UNFENCING = ("automatic", "required", "on_target")
 
 
 def parse_metadata(text: str) -> FenceAgentMetadata:
-    """Read the XML that an agent prints for `agent_metadata`.
+    """Parse the XML that a fence agent prints for its `metadata` action.
 
-    Raises MetadataError when it is not the XML of a resource agent or lists no action.
-    Source: the fence agent API (FenceAgentAPI.md) and the resource agent API's metadata format.
+    Raises MetadataError if it is not resource agent metadata or lists no action. Source: the fence agent API
+    (FenceAgentAPI.md) and the resource agent API's metadata format.
     """
     if len(text) > MAX_METADATA_BYTES:
         raise MetadataError(f"it is longer than {MAX_METADATA_BYTES} bytes")
@@ -75,5 +75,8 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
 
 
 def _is_set(flag: str | None) -> bool:
-    """Return whether a metadata flag is set. An invalid value counts as set, because leaving a node off is safe."""
+    """Return whether an unfencing flag in a fence agent's metadata is set.
+
+    An invalid value counts as set. At worst, a fenced node then stays powered off, which is safe.
+    """
     return flag is not None and boolean_or(flag, default=True)

@@ -59,7 +59,10 @@ class Checkup:
     """A running test of all fence devices, with its pending calls and results."""
 
     def __init__(self, configured: DevicesChanged, me: str, nodes: Iterable[str], members: Iterable[str]) -> None:
-        """`nodes` are the possible fencing targets, and `members` are the nodes known to be up."""
+        """Prepare a test of all configured fence devices from the node `me`.
+
+        `nodes` are the possible fencing targets, and `members` are the nodes known to be up.
+        """
         self._registry = DeviceRegistry()
         self._registry.configure(configured)
         self._me = me

@@ -24,10 +24,16 @@ _JOB = 1
 
 
 class DeviceQuery:
-    """One query in progress. `names` and `problems` hold the result once `is_over` is true."""
+    """A query about fence devices that is in progress.
+
+    `names` and `problems` hold the result once `is_over` is true.
+    """
 
     def __init__(self, configured: DevicesChanged, question: Question, name: str, timeout_ms: int = 0) -> None:
-        """`timeout_ms` replaces the devices' own timeouts unless it is 0."""
+        """Prepare a query about the configured fence devices.
+
+        `timeout_ms` replaces the devices' own timeouts unless it is 0.
+        """
         self._registry, self._runs = DeviceRegistry(), DeviceRuns()
         self._registry.configure(configured)
         self._name, self._timeout_ms = name, timeout_ms
@@ -83,7 +89,7 @@ class DeviceQuery:
             self.names = parse_list_output(event.output)
 
     def _select(self, reaching: list[Device]) -> None:
-        """Keep the devices that the fencing topology lets the fencer use."""
+        """Set the query's result to those devices in `reaching` that the target's fencing topology allows."""
         try:
             plan = self._registry.alternatives(self._name, "off", reaching, on_target=False, is_up=False)
         except UnreadableLevel as error:

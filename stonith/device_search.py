@@ -13,7 +13,10 @@ class DeviceSearch:
     """
 
     def __init__(self, device_registry: DeviceRegistry, runs: DeviceRuns, job: int, target: str) -> None:
-        """`job` is the number of the fencing job that needs the result."""
+        """Prepare a search for the devices that can fence `target`.
+
+        `job` is the number of the fencing job that needs the result.
+        """
         self._device_registry = device_registry
         self._runs = runs
         self._job = job
@@ -31,7 +34,10 @@ class DeviceSearch:
         return [device for device in self._device_registry.devices if self._reaches.get(device.id)]
 
     def advance(self) -> bool:
-        """Query the undecided devices once all metadata is available. Return whether the search is complete."""
+        """Query each device whose ability to fence the target is still unknown, once all agent metadata is available.
+
+        Return whether the search is complete.
+        """
         if self._wanted:
             return False
         for device in self._device_registry.devices:

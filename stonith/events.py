@@ -35,7 +35,10 @@ class FencerMembers(msgspec.Struct, frozen=True, tag=True):
 
 
 class HistoryWanted(msgspec.Struct, frozen=True, tag=True):
-    """Event: request the fencing history from these members, which together have all of it, unless already done."""
+    """Event: the fencer should fetch the fencing history from `members`, unless it has already done so.
+
+    Together, these members have the complete history.
+    """
 
     members: tuple[str, ...]
 
@@ -52,7 +55,10 @@ class WatchdogPromise(msgspec.Struct, frozen=True):
 
 
 class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
-    """Event: the current watchdog reset promises of the other nodes. It follows each membership change."""
+    """Event: lists the other nodes that have promised to reset themselves by watchdog when isolated.
+
+    It follows each membership change.
+    """
 
     nodes: tuple[WatchdogPromise, ...]
 
@@ -150,9 +156,10 @@ class KillAgent(msgspec.Struct, frozen=True, tag=True):
 
 
 class FencingDone(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the result of a fencing request. Success requires a device, a watchdog or a manual confirmation.
+    """Effect: report the result of a fencing request.
 
-    ID 0 reports a success on behalf of another member, which may be down by now.
+    Success requires a device, a watchdog or a manual confirmation. An `id` of 0 reports a successful fencing that was
+    requested by another member, which may be down by now.
     """
 
     id: int

@@ -66,15 +66,18 @@ _ALREADY_FORWARDED = "no device on this node can fence the target, and other mem
 
 
 class Fencer:
-    """The pure fencing core of one node. All input goes through `handle`.
+    """The fencing state machine of one node. It performs no I/O, and all input goes through `handle`.
 
-    Every `FenceRequested` and `ForwardRequest` gets exactly one reply. Success requires that all mandatory steps of one
-    alternative exited with status 0 while a job was waiting for them, that the target's watchdog must have fired, or
-    that an administrator confirmed it.
+    Every `FenceRequested` and `ForwardRequest` gets exactly one reply. Fencing succeeds in only three cases. All
+    mandatory agent calls of one fencing level or device exited with status 0 while a job was waiting for them, or the
+    target's watchdog must have fired, or an administrator confirmed that the target is down.
     """
 
     def __init__(self, node: str, chance: Chance, life: int = 0) -> None:
-        """`life` is a number that differs for each start of this node's controller."""
+        """Create the fencer of the local node.
+
+        `life` is a number that differs for each start of this node's controller.
+        """
         self._node = node
         self._incarnation = life
         self._chance = chance
@@ -140,7 +143,7 @@ class Fencer:
         return effects
 
     def records(self, target: str = "") -> tuple[FenceRecord, ...]:
-        """The history, newest first, of one target or of all."""
+        """Return the fencing history of one target node, or of all nodes, newest first."""
         return tuple(r for r in reversed(self._history.records()) if not target or is_same_node(r.target, target))
 
     @property
@@ -376,7 +379,7 @@ class Fencer:
         self._continue_after(job, delay_ms)
 
     def _device_delay_ms(self, job: FencingJob) -> int:
-        """Return the delay of the first device in the job's next alternative."""
+        """Return the fencing delay of the first device in the level or device sequence that the job will try next."""
         return job.plan[0][0].device.delay_ms(job.target, self._chance) if job.plan and job.action != "on" else 0
 
     def _continue_after(self, job: FencingJob, delay_ms: int) -> None:
@@ -405,7 +408,10 @@ class Fencer:
         self._act(job, job.attempt)
 
     def _start_runs(self) -> None:
-        """Start the queued agents whose devices are free. They fence the target's incarnation as of this moment."""
+        """Start the queued fence agent calls whose devices are free.
+
+        A success counts for the incarnation of the target that is known now, and not for one that starts later.
+        """
         runs, effects = self._runs.start(self._now)
         self._out += effects
         for run in runs:
@@ -416,7 +422,10 @@ class Fencer:
                     self._begin(job)
 
     def _begin(self, job: FencingJob) -> None:
-        """Mark that the target may be reset from now on. A success applies to its currently known incarnation."""
+        """Record that a fencing job may reset its target from now on.
+
+        A success counts for the incarnation of the target that is known now.
+        """
         job.begun = True
         job.life = max(job.life, self._generations.get(job.target, 0))
 
@@ -446,9 +455,9 @@ class Fencer:
             self._continue_after(job, self._device_delay_ms(job))
 
     def _forward(self, job: FencingJob) -> None:
-        """Forward a job to the next member, or fall back to the watchdog.
+        """Ask the next member to perform a fencing job, or fall back to watchdog fencing if none is left.
 
-        If the devices changed, retry locally first.
+        If the device configuration has changed, retry on this node first.
         """
         if not job.by_people and self._has_restarted(job.target, job.life):
             self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
@@ -482,9 +491,11 @@ class Fencer:
     # Watchdog fencing
 
     def _fall_back_to_watchdog(self, job: FencingJob) -> None:
-        """Fall back to watchdog fencing after all devices and members have failed, or else fail the job.
+        """Fall back to watchdog fencing after all devices and members have failed, or fail the job if that is
+        impossible.
 
-        For a forwarded request, the requester waits for the watchdog instead, unless it is the target itself.
+        If another member forwarded the request, that member waits for the watchdog instead, unless it is the fencing
+        target.
         """
         by_target = any(
             isinstance(each, RemoteWaiter) and is_same_node(each.sender, job.target) for each in job.waiters
@@ -712,7 +723,10 @@ class Fencer:
             self._satisfy(job, device, by)
 
     def _satisfy(self, done: FencingJob, device: str, by: str) -> None:
-        """Complete the waiting jobs that would fence the same or an earlier incarnation of the target."""
+        """After a successful fencing, also complete the queued jobs that it has made unnecessary.
+
+        These have the same action, and target the same or an earlier incarnation of the fenced node.
+        """
         for other in list(self._jobs.values()):
             same = is_same_node(other.target, done.target) and other.action == done.action != "on"
             if same and not other.begun and 0 < other.life <= done.life:

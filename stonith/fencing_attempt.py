@@ -11,7 +11,10 @@ class FencingAttempt:
     """
 
     def __init__(self, alternative: Alternative, timeout_ms: int) -> None:
-        """`timeout_ms` applies to each step whose device has no timeout of its own."""
+        """Start a fencing attempt that runs the device steps in `alternative` in order.
+
+        `timeout_ms` applies to each step whose device has no timeout of its own.
+        """
         assert alternative, (
             "a fencing attempt must have at least one step, because an empty attempt would count as a success"
         )
@@ -36,11 +39,12 @@ class FencingAttempt:
 
     @property
     def uses_full_timeout(self) -> bool:
-        """Whether the agent should wait for the device for all the remaining time instead of using its own timeout.
+        """Whether the fence agent should wait for its device for all the remaining time, instead of using its own
+        timeout.
 
-        This applies only to the last of several tries, because an agent that times out waiting for a broken machine to
-        power on still reports success. It always applies to SBD, which powers nothing on and needs its full delay on
-        each try.
+        Normally this is so only for the last of several tries. Earlier tries keep the agent's timeout, because an agent
+        that gives up waiting for a broken machine to power on still reports success. SBD always gets the full time,
+        because it powers nothing on and needs its full delay on each try.
         """
         step = self._steps[0]
         return self.tries >= max(2, step.device.attempts(step.action)) or step.device.agent == "fence_sbd"

@@ -89,7 +89,7 @@ class FencingJob:
 
     @property
     def delay_timer(self) -> str:
-        """Name of the timer that ends DELAYING."""
+        """The name of the timer that ends the job's fencing delay."""
         return f"fence:delay:{self.number}"
 
     @property
@@ -99,10 +99,13 @@ class FencingJob:
 
     @property
     def reset_timer(self) -> str:
-        """Name of the timer after which the target has reset itself."""
+        """The name of the timer that expires when the target's watchdog must have reset it."""
         return f"fence:reset:{self.number}"
 
     @property
     def local(self) -> bool:
-        """Whether a local request is waiting for the job. Only then may it be forwarded."""
+        """Whether a request from this node is waiting for the job.
+
+        Only such a job may be forwarded to another member.
+        """
         return any(isinstance(waiter, LocalWaiter) for waiter in self.waiters)

@@ -35,7 +35,9 @@ def alternatives(
 
 
 def device_sets(usable: list[Device], levels: list[TopologyLevel] | None) -> list[list[Device]]:
-    """Return the devices of each alternative, in the order in which the fencer tries them."""
+    """Return the combinations of devices that can each fence the target, in the order in which the fencer
+    tries them.
+    """
     by_id = {device.id: device for device in usable}
     if levels is not None:
         sets = [[by_id[name] for name in level.devices] for level in levels if all(n in by_id for n in level.devices)]
@@ -77,7 +79,7 @@ def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> b
 
 
 def _powers_on_again(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
-    """Return whether a reboot should switch this device back on.
+    """Return whether a reboot should run this device's `on` action after `off`.
 
     It should not if reboot is configured as off, or if the agent cannot reboot. Nor should it if `on` is unfencing,
     which would restore the target's disk access while its resources start elsewhere.

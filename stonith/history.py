@@ -21,7 +21,10 @@ class FencingHistory:
     """
 
     def __init__(self, node: str, out: list[FencerEffect]) -> None:
-        """`out` is the fencer's list of effects."""
+        """Create an empty fencing history for the local node.
+
+        Effects are appended to `out`, the fencer's effect list.
+        """
         self._node = node
         self._out = out
         self._members: tuple[str, ...] = (node,)
@@ -59,9 +62,11 @@ class FencingHistory:
         return key in self._records
 
     def end(self, key: str, *, ok: bool, by: str, device: str, reason: str, life: int, now: WallSeconds) -> bool:
-        """Record the local result of another member's request, and return whether that completed its record.
+        """Record the result of a fencing that this node ran for another member, and return whether its record is now
+        final.
 
-        A failure leaves the record pending while the requester is a member, because it may try other nodes.
+        After a failure, the record stays pending as long as the requester is a member, because the requester may ask
+        other nodes.
         """
         record = self._records.get(key)
         if record is None or record.state.is_over or (not ok and record.origin in self._members):
@@ -71,7 +76,10 @@ class FencingHistory:
         return True
 
     def lose(self, member: str, now: WallSeconds) -> None:
-        """Fail a departed member's pending records if neither their requester nor their executor remains."""
+        """Mark the pending fencing operations that involve a departed member as failed.
+
+        An operation stays pending if the node that requested it, or the node that performs it, is still a member.
+        """
         for record in self.records():
             if record.state.is_over or member not in (record.origin, record.executed_by):
                 continue
@@ -79,9 +87,9 @@ class FencingHistory:
                 self._give_up(record, f"{member} left the cluster", now)
 
     def request_from(self, others: tuple[str, ...]) -> None:
-        """Request the history after this controller has started.
+        """Request the fencing history from other members after this controller has started.
 
-        Peers send it unasked only if the node itself is new.
+        They send it unasked only when a node joins, and not when just its controller restarts.
         """
         self._out.append(SendFencer(others, ShareRecords((), asks=True)))
 
@@ -91,9 +99,10 @@ class FencingHistory:
             self._out.append(SendFencer((member,), ShareRecords(self.records(), tuple(self._cleaned))))
 
     def greet(self, new: tuple[str, ...], stayed: list[str]) -> None:
-        """Send the history to new members.
+        """Send the fencing history to members that have just joined.
 
-        One existing member sends the records. All of them send the deleted keys, because their lists may differ.
+        Only one existing member sends the records. Every existing member sends the keys of deleted records, because
+        those lists may differ.
         """
         records = self.records() if stayed and min(stayed) == self._node else ()
         if new and (records or self._cleaned):
@@ -134,10 +143,10 @@ class FencingHistory:
         return True
 
     def _detect_own_fencing(self, record: FenceRecord) -> None:
-        """Report if a record claims that this running incarnation was fenced, since peers will start its resources.
+        """Alert the controller if a fencing record says that this node was fenced although it is still running.
 
-        This happens if a device fenced the wrong machine or only cut off storage, or after a mistaken manual
-        confirmation.
+        The peers will start this node's resources. This happens if a device fenced the wrong machine or only cut off
+        storage, or after a mistaken manual confirmation.
         """
         over = record.state.has_fenced(record.action) and is_same_node(record.target, self._node)
         if over and record.life and record.life == self._incarnation:

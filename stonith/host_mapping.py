@@ -86,7 +86,9 @@ def host_check(device: Device, metadata: FenceAgentMetadata) -> HostCheck:
 
 
 def configured_check(device: Device) -> HostCheck | None:
-    """Return the check that the device's parameters select, or None if it depends on the agent."""
+    """Return the host check method (as in pcmk_host_check) that a device's parameters select, or None if the agent
+    decides.
+    """
     explicit = _CHECKS.get(device.parameters.get("pcmk_host_check", "").lower())
     if explicit is None and (device.parameters.get("pcmk_host_list") or device.parameters.get("pcmk_host_map")):
         return "static-list"

@@ -33,7 +33,7 @@ class LastFencingTimes:
         self._witnessed: dict[str, Instant] = {}
 
     def members_changed(self, incarnations: Mapping[str, int], at: Instant) -> None:
-        """Record the generations of the current members."""
+        """Record the current members and their incarnation numbers."""
         before, self._here = self._here, {name.lower(): incarnation for name, incarnation in incarnations.items()}
         if before.get(self._node) != self._here.get(self._node):  # this node rejoined and may have missed restarts
             self._left.clear()
@@ -52,9 +52,10 @@ class LastFencingTimes:
                 self._witnessed[name] = at
 
     def until(self, target: str, present: Instant) -> WallSeconds:
-        """Return the time up to which a node's failures are covered by fencing or a manual confirmation, or 0.
+        """Return the time at which a node last counted as fenced or manually confirmed down, or 0.
 
-        If fencing itself caused the failure, it completes before the loss is detected, so the time of the loss is used.
+        Failures of the node up to that time need no further fencing. If the fencing itself brought the node down, it
+        completed before the loss of the node was detected, so the time of that detection is used.
         """
         name = target.lower()
         instants = [self._witnessed[name]] if name in self._witnessed else []

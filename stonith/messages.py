@@ -138,7 +138,7 @@ class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
 
 
 class ForwardResult(msgspec.Struct, frozen=True, tag=True):
-    """The answer to ForwardRequest."""
+    """A member's reply with the result of a fencing request that was forwarded to it (`ForwardRequest`)."""
 
     key: str
     ok: bool

@@ -11,7 +11,7 @@ _SETTINGS = {setting.name: setting for setting in DEVICE_PARAMETERS}
 
 
 def parameter_warnings(device: Device) -> Iterator[str]:
-    """Yield one warning for each value that does not have the effect that it suggests."""
+    """Yield a warning for each fence device parameter whose value does not have the effect that a user would expect."""
     yield from _check_host_map(device.parameters.get("pcmk_host_map", ""))
     yield from _check_delays(device.parameters.get("pcmk_delay_base", ""))
     yield from _check_action(device)

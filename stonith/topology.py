@@ -12,7 +12,10 @@ from stonith.device import TopologyLevel, is_same_node
 
 
 class UnreadableLevel(ValueError):
-    """A level with an invalid pattern might apply to the node, so no single device is known to be sufficient."""
+    """A fencing level has an invalid target pattern.
+
+    The level might apply to the node being fenced, so it is unknown whether a single device is sufficient.
+    """
 
 
 def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyLevel] | None:

@@ -18,9 +18,10 @@ Answers = Mapping[str, Iterable[DeviceAnswer]]
 def nodes_without_fencing(
     nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers, devices: Collection[Device] = ()
 ) -> list[str]:
-    """Return the nodes that no other member can fence, among those that another member has tested.
+    """Return the nodes that, according to the fence device tests, no other member can fence.
 
-    Any of `devices` that a member has not tested yet is judged by its configuration.
+    Only nodes that another member has tested are considered. A device that a member has not tested yet is judged by its
+    configuration.
     """
     return [
         node

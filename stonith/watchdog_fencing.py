@@ -19,7 +19,7 @@ class NotCertain(Exception):
 
 
 class WatchdogFencing:
-    """The watchdog fencing settings and the nodes' reset promises."""
+    """Holds the watchdog fencing settings, and tracks which nodes have promised to reset themselves when isolated."""
 
     def __init__(self) -> None:
         self._wanted_ms = 0
@@ -31,11 +31,14 @@ class WatchdogFencing:
         self._wanted_ms, self._hosts = event.watchdog_ms, event.watchdog_hosts
 
     def set_promises(self, nodes: tuple[WatchdogPromise, ...]) -> None:
-        """Replace the known reset promises."""
+        """Replace the list of nodes that have promised to reset themselves by watchdog when isolated."""
         self._nodes = nodes
 
     def promised(self, target: str, incarnation: int) -> WatchdogPromise:
-        """Return the reset promise of a node's incarnation. Raises NotCertain."""
+        """Return the promise of a node's incarnation to reset itself by watchdog.
+
+        Raises NotCertain if there is no such promise that can be relied on.
+        """
         if not self._wanted_ms:
             raise NotCertain
         if self._hosts is not None and not any(is_same_node(host, target) for host in self._hosts):

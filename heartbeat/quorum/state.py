@@ -28,7 +28,11 @@ class QuorumState:
     def __init__(
         self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Tiebreakers, *, contested: bool
     ) -> None:
-        """`contested` is the saved value of `DurableState.contested`."""
+        """Create the quorum state of the node `name`.
+
+        `contested` is the saved flag `DurableState.contested`: this node last ran alone while its peer may have been
+        fencing it.
+        """
         self._name = name
         self._ties = ties
         self._core = QuorumCore(name, nodes, timing.initdead_ms, waits_for_all=ties.wait_for_all, contested=contested)
@@ -78,7 +82,9 @@ class QuorumState:
         return [SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))] if self._ties.arbiter else []
 
     def end_incarnation(self) -> None:
-        """Discard the two-node state, because the peers may have continued without this node."""
+        """Discard the history that the two-node quorum rules use, because the peers may have continued without this
+        node.
+        """
         self._core.start_incarnation()
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
@@ -89,7 +95,11 @@ class QuorumState:
         self.result = self._evaluate(now)
 
     def after_installed(self, still_heard: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """Return the log records, arbiter request and timer that follow once the controller knows the new view."""
+        """Return the effects to perform after the controller was notified of a new membership view.
+
+        They are any warning about missing quorum, a request to the arbiter, and the timer for starting without the
+        peer.
+        """
         effects: list[Effect] = []
         if self._core.is_left_behind and not self.result.quorate and len(self.nodes) == 2:
             others = ", ".join(still_heard or self._core.absent_voters())
@@ -160,7 +170,10 @@ class QuorumState:
         return [Note("warning", "arbiter.one_sided", text, {"peer": other})]
 
     def _follows(self) -> bool:
-        """Return whether this is a non-voting node that copies the arbiter result of the voter in its view."""
+        """Return whether this node is a non-voting member of a cluster with two voting nodes and an arbiter.
+
+        Such a node takes the arbiter's decision from the voting node in its partition.
+        """
         return self._vote.configured and len(self.nodes) == 2 and self._name not in self.nodes
 
     def _meet_quorate(self) -> bool:
@@ -186,7 +199,10 @@ class QuorumState:
         return self.reevaluate(now)
 
     def set_voters(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """Switch to a new list of voters. A committed list must be on disk first."""
+        """Switch to a new list of the nodes that count towards quorum.
+
+        If the change is committed, the caller must write the list to disk first.
+        """
         if not nodes or nodes == self.nodes:
             return []
         self._core.set_voters(nodes)
@@ -212,17 +228,22 @@ class QuorumState:
 
     @property
     def stance(self) -> int:
-        """This node's arbiter mode."""
+        """This node's arbiter mode, which states whether it relies on the arbiter's vote for quorum."""
         return self._vote.stance
 
     @property
     def agreed_stance(self) -> int:
-        """This node's arbiter mode, as far as the peer has acknowledged it."""
+        """This node's arbiter mode (whether it relies on the arbiter's vote), as far as the peer has acknowledged that
+        mode.
+        """
         return self._vote.agreed_stance
 
     @property
     def needs_answers(self) -> bool:
-        """Whether heartbeats must acknowledge the peer's heartbeats."""
+        """Whether this node's heartbeats must acknowledge those of its peer.
+
+        This is needed when an arbiter is configured.
+        """
         return self._vote.configured
 
     def reaches(self, now: Milliseconds) -> bool:

@@ -22,9 +22,11 @@ class QuorumCore:
     def __init__(
         self, me: str, nodes: tuple[str, ...], initdead_ms: int, *, waits_for_all: bool = False, contested: bool = False
     ) -> None:
-        """`waits_for_all` withholds quorum until this process has shared a view with all nodes or with a quorate node.
+        """Create the vote counter of the node `me`.
 
-        `contested` means that this node went down while both nodes of a pair may have been running separately.
+        `waits_for_all` withholds quorum until this process has shared a membership view with all nodes or with a
+        quorate node. `contested` means that this node went down while both nodes of a two-node cluster may have been
+        running separately.
         """
         self._contested = contested
         self._me = me
@@ -51,7 +53,10 @@ class QuorumCore:
         return self._complete
 
     def set_voters(self, nodes: tuple[str, ...]) -> None:
-        """Switch to a new list of voters. A member that gains a vote is treated as if it had joined with one."""
+        """Switch to a new list of the nodes that count towards quorum.
+
+        A current member that is added to the list is treated as if it had had a vote since it joined.
+        """
         self._nodes = nodes
         if self._view is not None and self._has_majority(self._view):
             self._partners.update(self._other_voters(self._view))
@@ -163,7 +168,10 @@ class QuorumCore:
 
     @property
     def is_left_behind(self) -> bool:
-        """Whether a live voter has excluded this node, which therefore has no quorum until they share a view."""
+        """Whether a live voting node has dropped this node from its membership.
+
+        This node then has no quorum until both are in the same membership view again.
+        """
         return self._left_behind
 
     def absent_voters(self) -> tuple[str, ...]:

@@ -37,11 +37,13 @@ class Beat(Protocol):
 
     @property
     def answers(self) -> tuple[int, ...]:
-        """The acknowledged sequence number for each incarnation in `hears`."""
+        """For each peer in `hears`, the sequence number of that peer's message that the sender acknowledges."""
 
     @property
     def resets_after_ms(self) -> int:
-        """The watchdog timeout that the sender promises, or 0."""
+        """The watchdog timeout after which the sender promises to reset itself when isolated, or 0 if it makes no such
+        promise.
+        """
 
 
 class ResetPromise:
@@ -76,21 +78,27 @@ class ResetPromise:
         self._watchdog_ms, self._next_ms = watchdog_ms, 0
 
     def switch_to(self, watchdog_ms: int) -> None:
-        """Request another watchdog timeout. A longer one is announced first: see `timeout_due`."""
+        """Request a change of the watchdog timeout.
+
+        A longer timeout takes effect only after it was announced to the peers (see `timeout_due`).
+        """
         self._next_ms = 0 if watchdog_ms == self._watchdog_ms else watchdog_ms
 
     def may_be_heard_by(self, names: Collection[str]) -> None:
-        """Record nodes that may install a view with this node."""
+        """Record the peers that may form a membership with this node, and so may come to rely on its watchdog reset."""
         self._audience.update(name for name in names if name != self._name)
 
     def relying(self, nodes: Collection[str], down: Collection[str]) -> set[str]:
-        """Return those of the cluster's `nodes` that may be counting on this node's promise."""
+        """Return those of the cluster's `nodes` that may be relying on this node to reset itself by watchdog when
+        isolated.
+        """
         return self._audience.intersection(nodes).difference(down) if self.given else set()
 
     def timeout_due(self, relying: set[str]) -> int:
-        """Return the timeout that the watchdog is to be set to now, or 0.
+        """Return the new timeout to set on the watchdog now, or 0 if no change is due.
 
-        A longer timeout must wait until all `relying` peers know it. They would take over before the reset otherwise.
+        A longer timeout must wait until all peers in `relying` know about it. Otherwise they would take over this
+        node's resources before it has reset.
         """
         informed = self._informed if self._announced and self._announced[0] == self.advertised_ms else set()
         return self._next_ms if self._next_ms < self._watchdog_ms or relying <= informed else 0
@@ -101,18 +109,22 @@ class ResetPromise:
 
     @property
     def needed_ms(self) -> int:
-        """The shortest watchdog timeout that allows a promise."""
+        """The shortest watchdog timeout with which this node can promise its peers to reset itself when isolated."""
         return max(self._deadtime_ms, 2 * BEATS_IN_LEASE * self._keepalive_ms)
 
     def retime(self, keepalive_ms: int, deadtime_ms: int) -> None:
-        """Apply new timeouts. If the watchdog timeout is too short for them, the promise is later withdrawn."""
+        """Apply new keepalive and deadtime values.
+
+        If the watchdog timeout is too short for them, this node later withdraws its promise to reset itself when
+        isolated.
+        """
         self._keepalive_ms, self._deadtime_ms = keepalive_ms, deadtime_ms
 
     @property
     def lease_ms(self) -> int:
-        """How long an acknowledgement remains valid: half the watchdog timeout.
+        """How long a peer's acknowledgement of a heartbeat remains valid: half the watchdog timeout.
 
-        Peers wait for twice the timeout, which leaves a quarter of their wait as a safety margin.
+        Peers wait for twice the timeout before they take over, which leaves a quarter of their wait as a safety margin.
         """
         return self._watchdog_ms // 2
 
@@ -159,10 +171,11 @@ class ResetPromise:
         return min(times) if len(times) == len(view.members) else None
 
     def holds(self, voters: Collection[str], down: Collection[str], now: Milliseconds) -> bool:
-        """Return whether it is certain that no majority has excluded this node and is awaiting its reset.
+        """Return whether this node can be sure that no majority partition is waiting for its watchdog to reset it.
 
-        This is so if a majority has acknowledged it recently, or if every voter has either done so or is `down`. Nodes
-        that are down return as new incarnations, which know of no promise.
+        This is so if a majority of the `voters` recently acknowledged its heartbeats, or if every voter either did so
+        or is `down`. A node that is down forgets this node's promise to reset, and so does not rely on it after
+        restarting.
         """
         since = now - self.lease_ms
         fresh = [name for name in voters if name == self._name or self._vouched.get(name, since - 1) >= since]
@@ -192,10 +205,11 @@ class ResetPromise:
     def settle(
         self, view: View | None, voters: Collection[str], down: Collection[str], now: Milliseconds
     ) -> bool | None:
-        """Update the promise. Return True if it was just given, False if it just ended, and None otherwise.
+        """Give or withdraw this node's promise to reset itself by watchdog when isolated, as conditions require.
 
-        `view` is the current view if it has a majority. All its members must send acknowledgements before the promise
-        is given. Older releases send none, which would otherwise cause this node to reset.
+        Return True if the promise was just given, False if it just ended, and None otherwise. `view` is the current
+        membership view if it has a majority. All its members must acknowledge this node's heartbeats before the promise
+        is given. Older releases send no acknowledgements, which would otherwise cause this node to reset.
         """
         wanted = self.wanted and self.possible and len(voters) >= VOTERS_MIN
         if self.advertised_ms > 0 if wanted else not self.given:
@@ -217,7 +231,10 @@ class ResetPromise:
 
 
 class PeerPromises:
-    """The watchdog reset promise of each peer's last incarnation that shared a view with this node."""
+    """Tracks which peers have promised to reset themselves by watchdog when isolated.
+
+    For each peer, only the last incarnation that shared a membership view with this node counts.
+    """
 
     def __init__(self) -> None:
         self._said: dict[str, SelfReset] = {}
@@ -225,7 +242,9 @@ class PeerPromises:
         """The incarnations that have promised a reset, sorted by name."""
 
     def record_heartbeat(self, heartbeat: Beat, view: View | None) -> None:
-        """Record the promise in a peer's heartbeat if the peer is in this node's view."""
+        """Record the watchdog reset that a peer promises in its heartbeat, if the peer is in this node's membership
+        view.
+        """
         sender = heartbeat.sender
         said = self._said.get(sender.name)
         is_new = said is None or (said.generation, said.after_ms) != (sender.generation, heartbeat.resets_after_ms)
@@ -235,13 +254,17 @@ class PeerPromises:
                 self._list()
 
     def left(self, names: tuple[str, ...]) -> None:
-        """Discard the promises of nodes that left cleanly and disarmed their watchdogs."""
+        """Stop relying on a watchdog reset of the named nodes, which left cleanly and disarmed their watchdogs."""
         for name in names:
             self._said.pop(name, None)
         self._list()
 
     def forget(self) -> None:
-        """Discard all promises, because this node lost its view and may miss their withdrawal."""
+        """Stop relying on a watchdog reset of any peer.
+
+        This node is no longer in a membership view, so it might not learn that a peer has withdrawn its promise to
+        reset.
+        """
         self._said.clear()
         self._list()
 

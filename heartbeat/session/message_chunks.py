@@ -16,7 +16,7 @@ class OutboundStream:
     """Splits messages into chunks, and keeps all unacknowledged chunks in order for retransmission."""
 
     def __init__(self, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """`message_max` is the maximum message size in bytes."""
+        """Create an empty outbound stream for messages of up to `message_max` bytes."""
         self._queued_max = message_max + message_max // 4
         """The size limit of the send queue. The stream breaks if the peer falls further behind."""
         self._sequence = 0
@@ -33,9 +33,10 @@ class OutboundStream:
         self._broken_view = 0
 
     def queue(self, view: int, payload: bytes) -> bool:
-        """Queue a message. Return False if the queue is full, and then reject all later messages of the view.
+        """Queue a message for sending, and return False if the queue is full.
 
-        This ends the stream instead of leaving a gap in it. Messages that were already queued are still sent.
+        After that, all further messages of the same membership view are rejected too, so that the stream ends instead
+        of having a gap. Messages that were already queued are still sent.
         """
         if view <= self._broken_view or self._queued_bytes + len(payload) > self._queued_max:
             self._broken_view = view
@@ -104,7 +105,11 @@ class InboundStream:
     """Reassembles messages from chunks, accepting each chunk once and in sequence."""
 
     def __init__(self, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """`message_max` limits both the size of a message and the total held for views that are not installed yet."""
+        """Create an empty inbound stream.
+
+        `message_max` limits the size of one message, and also the total size of the messages buffered for membership
+        views that this node has not installed yet.
+        """
         self._held_max = message_max
         self.received = 0
         """The sequence number of the last accepted chunk."""
@@ -146,7 +151,10 @@ class InboundStream:
         return self.received
 
     def hold(self, view: int, payload: bytes) -> bool:
-        """Hold a message until its view is installed. If the buffer is full, break the stream and return False."""
+        """Buffer a message until this node installs the membership view in which it was sent.
+
+        If the buffer is full, mark the stream as broken and return False.
+        """
         if view <= self._broken_view or self._held_bytes + len(payload) > self._held_max:
             self._broken_view = max(view, self._broken_view)
             return False
@@ -159,7 +167,9 @@ class InboundStream:
         return view <= self._broken_view
 
     def release(self, view: int) -> list[bytes]:
-        """Return the held messages of a view in order, and discard those of earlier views."""
+        """Return, in order, the messages that were buffered for a membership view, and discard those of
+        earlier views.
+        """
         ready = [payload for number, payload in self.held if number == view]
         self.held = deque((number, payload) for number, payload in self.held if number > view)
         self._held_bytes = sum(len(payload) for _, payload in self.held)

@@ -10,7 +10,10 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 
 class Resume(msgspec.Struct, frozen=True, tag="r", array_like=True):
-    """The first segment in each direction of a connection. It gives the last chunk received so far, or 0."""
+    """The first segment that each side sends on a new connection.
+
+    It gives the number of the last chunk received so far, or 0, so that the peer can resume from there.
+    """
 
     received: int
 

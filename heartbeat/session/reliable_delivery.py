@@ -64,7 +64,7 @@ class Session:
     """Manages all message streams of a node. Each message is delivered at most once, in order and within its view."""
 
     def __init__(self, me: Member, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """`message_max` is the maximum message size in bytes."""
+        """Create the messaging session of the local member `me`, for messages of up to `message_max` bytes."""
         self._me = me
         self._message_max = message_max
         self._peers: dict[str, _Peer] = {}
@@ -132,9 +132,10 @@ class Session:
             self._choose_link(peer)
 
     def _choose_link(self, peer: _Peer) -> None:
-        """Move the outbound stream to the oldest resumed connection, and retransmit all unacknowledged chunks.
+        """Select the connection for sending to a peer, and retransmit all unacknowledged chunks on it.
 
-        An outdated acknowledgement causes only duplicates, which the peer drops. It never causes a gap.
+        The oldest connection on which the peer has sent `Resume` is used. An outdated acknowledgement causes only
+        duplicates, which the peer drops, and never a gap.
         """
         for link in peer.links:
             if link in peer.resumed:

@@ -50,7 +50,10 @@ class Children:
         give: Give,
         note: Callable[[Note], None],
     ) -> None:
-        """`output` is the file that receives the children's standard output and standard error."""
+        """Create the manager of the child processes.
+
+        Their standard output and standard error go to the file `output`.
+        """
         self._directories = directories
         self._command_of = command_of
         self._output = output
@@ -65,7 +68,10 @@ class Children:
         """The last unexpected exit of each child process."""
 
     def find_earlier(self) -> bool:
-        """Return whether a previous daemon's executor or crash announcer is still running. lrmd then waits for it."""
+        """Return whether a previous heartbeat daemon's lrmd, or the helper that announces its crash, is still running.
+
+        If so, the new lrmd is started only after that process has exited.
+        """
         run = self._directories.run
         self._earlier = [path for path in (run / "lrmd.lock", run / CRASH_ANNOUNCER_LOCK) if is_locked(path)]
         return bool(self._earlier)

@@ -11,16 +11,20 @@ StopStep = Literal["wait", "replace", "empty", "failed"]
 
 
 class EmergencyStop:
-    """Counts the replacements, so that an executor that keeps crashing is reported as a failure."""
+    """Decides how to proceed while the executor (lrmd) stops all resources in an emergency.
+
+    It counts how often the executor is restarted, so that repeated crashes are reported as a failure.
+    """
 
     def __init__(self) -> None:
         self._replacements = 0
 
     def next_step(self, *, executor_runs: bool, any_active: bool, self_stop_finished: bool) -> StopStep:
-        """Return what to do now, or the final result.
+        """Return the next step of the emergency stop (`wait`, `replace` the executor) or its result (`empty`,
+        `failed`).
 
-        After a finished self-stop, an active resource either failed to stop or was deliberately left running.
-        Neither is touched again.
+        If the executor has finished stopping resources, any that is still active either failed to stop or was
+        deliberately left running. No further stop is attempted in either case.
         """
         if executor_runs:
             return "wait"

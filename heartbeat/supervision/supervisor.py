@@ -164,10 +164,11 @@ class Supervisor:
 
     @property
     def ready(self) -> bool:
-        """Whether the node may be a member of a view.
+        """Whether the node may be a cluster member.
 
-        Initially this requires an attached controller and an executor that is empty or settled. The node then stays
-        ready, even if they crash, until its shutdown is complete.
+        Initially the controller must be connected, and the executor must report either that no resource is active or
+        that all leftover resources are known and will be probed. The node then stays ready until its shutdown is
+        complete, even if those daemons crash.
         """
         return self._was_ready and self._phase is not NodePhase.OVER
 
@@ -353,9 +354,10 @@ class Supervisor:
         self._drain_without_controller("crmd has failed and fencing is disabled", now, effects)
 
     def _drain_without_controller(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """Without fencing, stop all resources before reporting the controller as gone, because peers then start them.
+        """Stop all local resources after the controller has failed, if fencing is disabled.
 
-        A lone node keeps its resources, since no peer can take over and the controller may recover.
+        They must stop before the peers learn that the controller is gone, because the peers then start them. A lone
+        node keeps its resources, since no peer can take over and the controller may recover.
         """
         if self._fencing or self._phase is NodePhase.OVER or self._surrender_reason:
             return
@@ -372,7 +374,7 @@ class Supervisor:
             effects.append(TellExecutor(StopEverything(reason)))
 
     def _finish_controller_drain(self, effects: list[SupervisorEffect]) -> None:
-        """Report the controller as gone so that peers can take over, and restart it."""
+        """Announce to the peers that the controller is gone, so that they can take over, and restart the controller."""
         self._surrender_reason = ""
         self._controller = "gone"
         effects.append(CancelTimer(_SURRENDER_TIMER))
@@ -443,8 +445,9 @@ class Supervisor:
         return patience.step(now)
 
     def _next_step(self, timer: str, now: Milliseconds) -> SetTimer | None:
-        """Return the next timer step of a child's timeout, or None if it has expired or `timer` is not such a
-        timeout.
+        """Return the next timer to set for a child process's timeout, which is counted down in several steps.
+
+        Return None if the timeout has expired or `timer` does not belong to such a timeout.
         """
         limit = self._limits.get(timer)
         if limit is None:

@@ -31,7 +31,10 @@ class CastingVote(msgspec.Struct, frozen=True):
 
 
 class Arbiter:
-    """Grants votes. The I/O shell must write any change of `votes` to disk before it sends the reply."""
+    """Decides which node of a two-node cluster gets the tie-breaking vote.
+
+    The caller must write any change of `votes` to disk before it sends the reply.
+    """
 
     def __init__(self, me: Member, votes: Mapping[str, CastingVote], now: Milliseconds) -> None:
         self.votes = dict(votes)

@@ -79,7 +79,10 @@ class ArbiterServer:
     """Answers the nodes' requests, writing each vote to disk before replying."""
 
     def __init__(self, name: str, path: Path, keys: AuthKeys, log: TextIO) -> None:
-        """Load the state file and increase the generation. Raises OSError or ValueError if the file is unusable."""
+        """Create the arbiter server from its state file, and increment the start counter (generation) stored there.
+
+        Raises OSError or ValueError if the file is unusable.
+        """
         kept = read_arbiter_state(path)
         self._path = path
         self._kept = ArbiterState(kept.generation + 1, kept.votes)

@@ -34,7 +34,10 @@ class ArbiterLink:
         note: Callable[[Note], None],
         refused: Callable[[str, str], None],
     ) -> None:
-        """If `place` is None, no arbiter is configured and nothing is sent."""
+        """Open a UDP socket for requests to the arbiter at `place`.
+
+        If `place` is None, no arbiter is configured and nothing is sent.
+        """
         self._opener = DatagramOpener(keys)
         self._refused = refused
         self._socket: socket.socket | None = None

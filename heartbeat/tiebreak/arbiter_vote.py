@@ -13,10 +13,13 @@ from ipc.time_units import Milliseconds
 
 
 class ArbitersVote:
-    """Tracks the arbiter's replies to this incarnation, and the arbiter mode agreed with the peer."""
+    """Tracks the arbiter's replies to this node, and whether the node and its peer agreed to do without the arbiter."""
 
     def __init__(self, configured: bool, silent_after_ms: int) -> None:
-        """The arbiter is considered unreachable after `silent_after_ms` without a reply."""
+        """Start tracking the arbiter's vote.
+
+        The arbiter is considered unreachable after `silent_after_ms` without a reply.
+        """
         self.configured = configured
         self._silent_after_ms = silent_after_ms
         self._arbiter = 0
@@ -30,7 +33,10 @@ class ArbitersVote:
         self.start_incarnation()
 
     def start_incarnation(self) -> None:
-        """Discard the previous incarnation's vote and its agreement with the peer."""
+        """Reset the state for a new incarnation of this node.
+
+        Discard the arbiter's vote and the agreement with the peer on whether to use the arbiter.
+        """
         self._sequence = self._answered = self._wanted_since = 0
         self._state = "open"
         self._asks_since = None
@@ -54,14 +60,21 @@ class ArbitersVote:
             self._claimed_by = sequence
 
     def record_peer_mode(self, stance: int, answered: int) -> None:
-        """Record the peer's arbiter mode. `answered` is the last heartbeat that the peer acknowledged, or 0."""
+        """Record whether the peer relies on the arbiter (its `stance`).
+
+        `answered` is the sequence number of this node's last heartbeat that the peer acknowledged, or 0.
+        """
         self._other = stance
         if self._claimed_by is not None and answered >= self._claimed_by:
             self._claim_heard = True
 
     @property
     def agreed_stance(self) -> int:
-        """The arbiter mode in effect. WITHOUT_ARBITER applies until the peer has acknowledged its retraction."""
+        """The arbiter mode in effect, which states whether this node relies on the arbiter's vote.
+
+        After this node switches away from WITHOUT_ARBITER, that mode still applies until the peer has acknowledged the
+        switch.
+        """
         return self.stance if self._claim_heard else WITHOUT_ARBITER
 
     @property
@@ -71,7 +84,7 @@ class ArbitersVote:
         return mine and self._other in (NO_ARBITER, WITHOUT_ARBITER)
 
     def state(self) -> VoteState:
-        """Return the state of the vote, for a view that does not include the peer."""
+        """Return the state of the arbiter's vote, which is used to decide quorum while the peer is absent."""
         if not self.configured or self._other == NO_ARBITER:
             return "needless"
         if self._state == "open" and self.is_dispensed_with:
@@ -105,7 +118,10 @@ class ArbitersVote:
         return Ask(me, self._sequence, self._arbiter, voters, view, together, wants, holds, down)
 
     def _update_mode(self, now: Milliseconds) -> None:
-        """Update the arbiter mode. Call this only while the peer is reachable, because it must learn of the change."""
+        """Decide whether this node operates with or without the arbiter.
+
+        Call this only while the peer is reachable, because the peer must learn of any change.
+        """
         if self.is_silent(now) and self.stance == COUNTS_ON_ARBITER:
             self.stance = WITHOUT_ARBITER
             self._claimed_by, self._claim_heard = None, False

@@ -38,8 +38,8 @@ class PingNode:
     def allows_survivor(self, silent_since: Milliseconds, now: Milliseconds) -> bool:
         """Return whether the ping results allow a node that has lost its peer to continue.
 
-        After half of deadtime, the peer's silence is not just packet loss. If this node were isolated, pings sent from
-        then on would fail too.
+        Once the peer has been silent for half of deadtime, the cause is not just packet loss. A reply to a ping that
+        was sent after that point shows that this node is not the isolated one.
         """
         if not self.configured:
             return True

@@ -34,7 +34,10 @@ class Departed:
                 del self._down[member.name]
 
     def fenced(self, name: str, generation: int, view: View | None) -> None:
-        """Record that a node was fenced. For a current member, the generation must match exactly."""
+        """Record that a node was fenced and is therefore down.
+
+        If the node is still a member, this applies only if `generation` identifies its current incarnation.
+        """
         if view is None:
             return
         if name not in view.names:

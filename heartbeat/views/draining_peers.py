@@ -26,7 +26,7 @@ class DrainingPeers:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The sorted names of the draining nodes."""
+        """The sorted names of the crashed peers that are still stopping their resources."""
         return tuple(sorted(self._incarnations))
 
     def stop_failed(self, down: tuple[str, ...]) -> tuple[str, ...]:
@@ -34,7 +34,10 @@ class DrainingPeers:
         return tuple(sorted(name for name in self._failed if name not in down))
 
     def on_announcement(self, word: LastWord, now: Milliseconds) -> list[DrainEffect]:
-        """Process a crash announcement. The caller must have checked that no later incarnation of the node is known."""
+        """Process a message in which a peer whose daemon crashed reports on stopping its resources.
+
+        The caller must have checked that no later incarnation of that peer is known.
+        """
         name = word.sender.name
         known = self._incarnations.get(name)
         if self._over.get(name) == word.sender or (known is not None and known > word.sender):
@@ -60,7 +63,7 @@ class DrainingPeers:
         return [CancelTimer(TIMER_PREFIX + name), note]
 
     def expire(self, name: str) -> list[DrainEffect]:
-        """Stop waiting for a node whose last announcement has expired."""
+        """Stop waiting for a crashed peer to stop its resources, because its last status message has expired."""
         if self._incarnations.pop(name, None) is None:
             return []
         text = f"Lost contact with {name} before it confirmed that its resources had stopped; no longer waiting"

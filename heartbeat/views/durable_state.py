@@ -31,7 +31,9 @@ class DurableStateTracker:
         return self._asked
 
     def allocate_generation(self) -> Persist:
-        """Return the write that allocates a new generation and reserves view numbers for it."""
+        """Return the disk write that allocates this node's next incarnation number and reserves membership view
+        numbers.
+        """
         return self._save(
             replace(self._asked, generation=self._asked.generation + 1, voted=self._asked.voted + RESERVE)
         )
@@ -41,9 +43,10 @@ class DurableStateTracker:
         return self._save(replace(self._asked, nodes=nodes))
 
     def contest(self, contested: bool) -> list[Persist]:
-        """Return the write, if any, that stores `DurableState.contested`.
+        """Return the disk write, if any, that records whether this node runs alone while its peer may be fencing it.
 
-        It is deferred while other writes are pending, so that it never delays a vote. Call this again after each write.
+        The flag is `DurableState.contested`. Its write is deferred while others are pending, so that it never delays a
+        membership vote. Call this again after each write.
         """
         if self._waiting or contested == self._asked.contested:
             return []
@@ -54,13 +57,15 @@ class DurableStateTracker:
         return number <= self._synced.voted
 
     def reserve(self, number: int) -> list[Persist]:
-        """Return the write that reserves `number` and some beyond it, unless enough are already reserved."""
+        """Return the disk write that reserves membership view numbers up to and beyond `number`, if too few are
+        reserved.
+        """
         if number + RESERVE // 2 <= self._asked.voted:
             return []
         return [self._save(replace(self._asked, voted=number + RESERVE))]
 
     def persisted(self, token: int) -> None:
-        """Record that the write with this token has completed, which supersedes all earlier writes."""
+        """Record that the disk write identified by `token` has completed. That write supersedes all earlier ones."""
         state = self._waiting.pop(token, None)
         if state is None:
             return

@@ -54,7 +54,10 @@ class Detector:
         return self._hears
 
     def reachable_set(self, name: str) -> frozenset[Member]:
-        """Return a peer together with the nodes that it receives from. Equal sets are shared, for fast comparison."""
+        """Return the set of a peer and all nodes whose heartbeats that peer receives.
+
+        Equal sets are the same object, for fast comparison.
+        """
         peer = self._peers[name]
         if peer.circle is None:
             if len(self._circles) > len(self._peers):

@@ -14,7 +14,7 @@ EARLY_TIMER = "heartbeat.early"
 
 
 class AdvertisedState(msgspec.Struct, frozen=True):
-    """The heartbeat fields whose change triggers an early heartbeat."""
+    """The heartbeat fields whose change is announced by an extra heartbeat, ahead of the keepalive interval."""
 
     status: NodeStatus
     view: ViewId | None
@@ -27,7 +27,7 @@ class AdvertisedState(msgspec.Struct, frozen=True):
 
 
 class HeartbeatExtras(msgspec.Struct, frozen=True):
-    """The heartbeat fields whose change does not trigger an early heartbeat."""
+    """The heartbeat fields whose change can wait for the next regular heartbeat."""
 
     voted: int = 0
     answers: tuple[int, ...] = ()
@@ -37,7 +37,10 @@ class HeartbeatExtras(msgspec.Struct, frozen=True):
 
 
 class Announcer:
-    """Creates the consecutively numbered heartbeats of one incarnation, and rate-limits early ones."""
+    """Creates this node's consecutively numbered heartbeats, and rate-limits the extra ones sent on state changes.
+
+    Each incarnation of the node has its own instance.
+    """
 
     def __init__(self, me: Member, timing: Timing) -> None:
         self._me = me
@@ -60,10 +63,10 @@ class Announcer:
     def is_due(
         self, words: AdvertisedState, now: Milliseconds, *, is_adrift: bool = False, others: int = 0
     ) -> SetTimer | bool:
-        """Return whether to send an early heartbeat now, or a timer for when the rate limit allows it.
+        """Return whether a state change requires an extra heartbeat now, or a timer if the rate limit delays it.
 
-        The limit prevents a flood while many nodes start. `is_adrift` means that the view is broken and no replacement
-        is being voted on. `others` is the number of peers that the first view waits for.
+        The limit prevents a flood while many nodes start. `is_adrift` means that the membership view must be replaced
+        and no replacement is being voted on. `others` is the number of peers that this node waits for at startup.
         """
         if words == self._said:
             return False
@@ -91,10 +94,11 @@ class Announcer:
         return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
 
     def _cannot_wait(self, words: AdvertisedState, said: AdvertisedState, others: int) -> bool:
-        """Return whether a state change is urgent.
+        """Return whether a change of this node's state must be announced to the peers urgently.
 
-        Urgent changes are the loss of the view or the controller, the arrival of the last node needed for the first
-        view, and a new view that this node coordinates. That heartbeat substitutes for a lost `Install`.
+        Urgent changes are the loss of the membership view or the controller, the arrival of the last node needed for
+        the first view, and a new view that this node coordinates. In the last case, the heartbeat also informs any
+        member that missed the `Install` message.
         """
         if not words.installed and _is_complete(words, others) and not _is_complete(said, others):
             return True

@@ -45,14 +45,15 @@ def _missing_edges(candidates: Sequence[Candidate]) -> Iterator[tuple[Member, Me
 def choose(
     me: Candidate, others: Sequence[Candidate], keep: frozenset[Member], tear: bool = False
 ) -> tuple[Candidate, ...]:
-    """Return the best clique that contains `me`, sorted by the members' priority for proposing it.
+    """Choose the members of the next membership view: nodes that include `me` and can all reach each other.
 
-    Members of `keep`, the intact part of the current view, are preferred. Further criteria are timely heartbeats, the
-    number of candidates from the same view, the number of connections, and the name.
+    The result is a clique of the connectivity graph, sorted by the members' priority for proposing the view. Members of
+    `keep`, the intact part of the current view, are preferred. Further criteria are timely heartbeats, the number of
+    candidates from the same view, the number of connections, and the name.
 
-    Another view is merged only as a whole. With `tear`, it may be split if the result is larger than that view.
-    Together with the preference for the current view, this ends any competition for a node that can reach two
-    partitions.
+    The members of another existing view are taken either all or not at all. With `tear`, some of them may be taken if
+    the result is larger than their view. Together with the preference for the current view, this stops two partitions
+    from competing for a node that can reach both.
 
     Finding a maximum clique is NP-hard, so this makes one deterministic greedy pass. The result is exact if the graph
     is a clique with some nodes disconnected.

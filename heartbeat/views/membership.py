@@ -108,7 +108,7 @@ class Membership:
 
     @property
     def others(self) -> int:
-        """The number of peers that the first view waits for."""
+        """The number of peers that this node waits for at startup before it forms its first membership view."""
         return len(self._expected) - 1
 
     @property
@@ -126,9 +126,10 @@ class Membership:
         return self._bound_at is not None and now > self._bound_at and not self._is_intact(now)
 
     def vouches_for(self, member: Member, now: Milliseconds) -> bool:
-        """Return whether `member` is in this node's view and no vote of this node can lead to its exclusion.
+        """Return whether `member` is in this node's membership view and this node has no open vote to exclude it.
 
-        A vote counts until its coordinator must have abandoned the round, even if the coordinator was paused.
+        A vote counts as open until the proposing node must have abandoned the voting round, even if that node was
+        paused.
         """
         bound = self._timing.round_ms + self._timing.deadtime_ms
         in_view = self._view is not None and member in self._view.members
@@ -153,7 +154,10 @@ class Membership:
         return self._evaluate(now)
 
     def close(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Stop admitting new members, because only current members know which resources this node leaves running."""
+        """Stop admitting new members, because this node is about to exit and leave resources running.
+
+        Only the current members know which resources those are.
+        """
         self._closed = True
         return self._evaluate(now)
 
@@ -266,9 +270,10 @@ class Membership:
         return heartbeat.installed < view.number and now < self._confirmed_by
 
     def _watch_bound(self, intact: bool, known_at: Milliseconds) -> list[MembershipEffect]:
-        """Start or cancel the deadline for leaving a broken view.
+        """Start or cancel the deadline by which this node must leave a membership view that is no longer intact.
 
-        Peers rely on this deadline, so it runs from the arrival of the update, even if its evaluation was delayed.
+        Peers rely on this deadline, so it runs from `known_at`, when the news of the failure arrived, even if that news
+        was processed later.
         """
         if intact and self._bound_at is not None:
             self._bound_at = None
@@ -423,10 +428,12 @@ class Membership:
         return "worse" if self._is_worse(propose, now) else None
 
     def _is_busy(self, view: View, now: Milliseconds) -> bool:
-        """Return whether the pending proposal takes precedence over a new one.
+        """Return whether the membership proposal that is being voted on takes precedence over the newly proposed
+        `view`.
 
-        The larger view wins, and then the lower coordinator name. All nodes use this order, so one proposer succeeds. A
-        proposal never displaces another node's pending proposal if it omits any of that proposal's members.
+        The larger view wins, and then the lower name of the proposing node. All nodes use this order, so one proposer
+        succeeds. A new proposal never displaces another node's pending proposal if it omits any of that proposal's
+        members.
         """
         ballot = self._agreement.ballot
         if ballot is None or now >= ballot.until or ballot.view.coordinator == view.coordinator:
@@ -507,10 +514,10 @@ class Membership:
         return [*effects, *self._suspect_silent(failed.missing, now), *self._evaluate(now)]
 
     def _suspect_silent(self, missing: tuple[str, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Treat nodes that send heartbeats but missed two votes as lost, because they block every new view.
+        """Declare nodes lost that still send heartbeats but have failed to answer two membership proposals.
 
-        One missed vote may be due to a slow disk. Members of an intact view are exempt, because the vote then only
-        admits a new node, which can wait.
+        Such nodes block every membership change. One missed answer may be due to a slow disk. Members of an intact view
+        are exempt, because the proposal then only admits a new node, which can wait.
         """
         if not missing:
             return []

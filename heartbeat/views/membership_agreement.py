@@ -169,7 +169,10 @@ class Agreement:
         return SendDatagram((propose.sender.name,), Refuse(self._me, view_id(propose.view), self._voted, reason))
 
     def installed_elsewhere(self, view: ViewId) -> list[AgreementEffect]:
-        """Install the view of the pending vote when a peer reports it as installed, which proves that all voted."""
+        """Install the membership view that this node voted for, once a peer reports having installed it.
+
+        The report proves that all members voted for the view.
+        """
         ballot = self._ballot
         if ballot is None or not ballot.cast or view_id(ballot.view) != view:
             return []
@@ -180,7 +183,9 @@ class Agreement:
     # both
 
     def on_persisted(self, now: Milliseconds) -> list[AgreementEffect]:
-        """Cast a vote that was waiting for a disk write, if the write has covered its number."""
+        """Cast the pending membership vote after a disk write, if the proposed view's number is now reserved
+        on disk.
+        """
         ballot = self._ballot
         if ballot is None or ballot.cast or not self._promises.covers(ballot.view.number):
             return []

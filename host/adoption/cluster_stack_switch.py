@@ -110,9 +110,9 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
 
 
 def _wait_for_dc(directories: NodeDirectories) -> None:
-    """Wait until the node has a DC, because without one a stop would also stop its services.
+    """Wait until the node has a DC, or return at once if the node is not running.
 
-    Return at once if the node is not running.
+    Without a DC, stopping the cluster software would also stop the node's resources.
     """
     until = time.monotonic() + configuration(directories).initdead / 1000 + _ELECTS_S_MAX
     while True:
@@ -180,7 +180,10 @@ def _prepared(directories: NodeDirectories) -> _PreparedFiles:
 
 
 def _install_corosync_files(files: RingFiles, engine: Engine, directories: NodeDirectories) -> None:
-    """Install or retire Corosync's files. Replaced files are kept with the suffix `~`."""
+    """Install corosync.conf and the key when switching to Corosync, or set corosync.conf aside when switching away.
+
+    A node that was migrated from Pacemaker keeps its corosync.conf. Replaced files are kept with the suffix `~`.
+    """
     if engine == "heartbeat":
         # pcs would read an outdated corosync.conf. Keep the file only if a rollback to Pacemaker may need it.
         if not (directories.state / FROM_PACEMAKER).exists():

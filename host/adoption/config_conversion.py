@@ -36,9 +36,9 @@ _NOT_TRANSFERRED = ("fail-count-", "last-failure-", "shutdown", "probe_complete"
 
 
 def our_cib(theirs: Document) -> bytes:
-    """Convert Pacemaker's CIB to Pacekeeper's initial CIB.
+    """Convert Pacemaker's CIB to Pacekeeper's initial CIB, with maintenance mode enabled.
 
-    Maintenance mode is enabled, and each node gets a not-yet-migrated mark that holds its transient attributes.
+    Each node gets a node attribute that marks it as not yet migrated and stores its transient attributes.
     """
     document = theirs.copy()
     noted = {node.id: transferable_attributes(theirs, node.id) for node in nodes(theirs)}

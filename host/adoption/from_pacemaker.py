@@ -232,7 +232,7 @@ def rollback_objections(ours: Document, status: Status, directories: NodeDirecto
 
 
 def _pacemaker_nodes(ours: Document) -> set[str]:
-    """Return the other nodes of the shared Corosync ring that belong to Pacemaker. Raises Failure."""
+    """Return the names of the other nodes in the shared Corosync ring that Pacemaker manages. Raises Failure."""
     groups = cpg_groups.query_groups()
     others = [node for node in nodes(ours) if node.id not in cpg_groups.with_ours(groups)]
     running = cpg_groups.with_pacemaker(groups)

@@ -32,7 +32,10 @@ def runs() -> bool:
 
 
 def held() -> str:
-    """Return which class of haresources lines this node holds. That class may be empty. Raises Failure."""
+    """Return which haresources groups Heartbeat holds on this node, as printed by `cl_status rscstatus`.
+
+    The result is a category such as `local` or `all`, which may contain no groups. Raises Failure.
+    """
     return run_program([_STATUS, "rscstatus"]).strip()
 
 
@@ -49,8 +52,8 @@ def starts_at_boot() -> bool:
 def end(runs_services: bool) -> None:
     """Terminate and disable Heartbeat without stopping its services. Raises Failure.
 
-    A normal stop would stop the services, so the main process is killed if there are any, and its children then exit.
-    No other Heartbeat node remains at that point to take the services over.
+    A normal stop would stop the services. If this node runs any, Heartbeat's main process is therefore killed, and its
+    children then exit. No other Heartbeat node remains at that point to take the services over.
     """
     run_program(["systemctl", "disable", UNIT])
     if runs_services:

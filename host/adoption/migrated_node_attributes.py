@@ -14,7 +14,10 @@ from host.adoption.config_conversion import transferable_attributes
 
 
 def marking(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
-    """Return requests that mark the `going` members as leaving, for the stack `engine` or else for another manager."""
+    """Return the CIB requests that mark the members in `going` as about to switch to other cluster software.
+
+    `engine` names their new cluster stack. If it is empty, they switch to another cluster manager.
+    """
     incarnations = {
         member.name: {LIFE: str(member.generation)} | ({ENGINE: engine} if engine else {}) for member in going
     }

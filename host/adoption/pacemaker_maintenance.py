@@ -24,7 +24,9 @@ def marking(document: Document) -> bytes:
 
 
 def are_in(document: Document) -> bool:
-    """Return whether any node has the maintenance attribute set of a migration."""
+    """Return whether any node still has the maintenance attribute that was added for a migration from or to
+    Pacemaker.
+    """
     return bool(document.root.xpath(ALL))
 
 

@@ -74,7 +74,10 @@ def objections(
 
 
 def _nodes_without_address(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
-    """Report nodes whose address is unknown. The generated ha.cf files would disagree on the voters."""
+    """Yield an objection to the migration for nodes whose address is unknown.
+
+    The ha.cf files generated on different nodes would disagree on which nodes count towards quorum.
+    """
     if corosync.has_nodelist and all(node.id for node in corosync.nodes):
         return
     ids = {node.id for node in corosync.nodes}

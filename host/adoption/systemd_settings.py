@@ -53,7 +53,7 @@ class UnitSettings(Struct, frozen=True):
     left: tuple[str, ...] = ()
 
     def lines(self) -> list[str]:
-        """Return all settings that are transferred."""
+        """Return all systemd settings that are copied from the previous cluster software to `heartbeat.service`."""
         return [*self.unit, *self.service]
 
 
@@ -119,17 +119,18 @@ def write_drop_in(settings: UnitSettings) -> None:
 
 
 def remove_drop_in() -> None:
-    """Remove the drop-in with the transferred settings."""
+    """Remove the systemd drop-in that holds the settings copied from the previous cluster software."""
     with suppress(OSError):  # The file is missing, or the directory contains other files.
         CARRIED.unlink()
         CARRIED.parent.rmdir()
 
 
 def release_resource_units(to_pacemaker: Document | None = None) -> None:
-    """Remove Pacekeeper's drop-ins from resource units, or convert them for the systemd resources in `to_pacemaker`.
+    """Remove Pacekeeper's drop-ins from the systemd units of resources. Raises Failure.
 
-    A unit that remained ordered before a manager that does not know it could not be stopped during that manager's
-    shutdown. Raises Failure.
+    Units that are systemd resources in the CIB `to_pacemaker` are ordered before Pacemaker instead. Other units must
+    lose the ordering, or they could not be stopped during the shutdown of a cluster manager that does not know them as
+    units.
     """
     theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
     try:
@@ -158,9 +159,9 @@ def _variables(line: str) -> list[str]:
 
 
 def _is_transferable(key: str, value: str) -> bool:
-    """Return whether a setting can be transferred.
+    """Return whether a systemd setting of the previous cluster software can be copied to Pacekeeper's unit.
 
-    An ExecStartPre that queries the old cluster would block the start.
+    An ExecStartPre that queries the old cluster cannot, because it would block the start.
     """
     return key != "ExecStartPre" or not (_OF_MANAGERS.search(value) or re.search(r"\b(pcs|crm\w*)\b", value))
 

@@ -21,12 +21,18 @@ HANDED = "handed-over"
 
 
 def marks(left: Document) -> dict[str, str]:
-    """Return the digest to record for each ticket before a node migrates."""
+    """Return a digest of each ticket's state in the old cluster manager's CIB, keyed by ticket ID.
+
+    A migrating node records the digests, so that the next node transfers only tickets that have changed since.
+    """
     return {ticket.id: _digest(ticket) for ticket in _with_state(left)}
 
 
 def former_marks(left: Document) -> dict[str, str]:
-    """Return each ticket's previous digest, which is restored if the migration fails."""
+    """Return the digest of each ticket's state that was recorded before this node began to migrate.
+
+    These digests are restored if the migration fails.
+    """
     return {ticket.id: ticket.attributes.get(HANDED, "") for ticket in _with_state(left)}
 
 

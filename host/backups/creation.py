@@ -203,7 +203,11 @@ def _output_lines(command: list[str]) -> list[str]:
 
 
 def _interfaces(directories: NodeDirectories, node: str) -> tuple[Interface, ...]:
-    """Return the interface addresses to save: the IPv6 link addresses, and IPv4 addresses except on IPv6-only links."""
+    """Return the local interface addresses to record in a backup.
+
+    These are the IPv6 addresses that cluster links use, and the IPv4 addresses of all interfaces except those whose
+    cluster links are all IPv6.
+    """
     config = read_ha_cf(directories.config / HA_CF, node).config
     links = () if config is None else config.links
     ipv6 = {}

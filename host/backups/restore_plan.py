@@ -167,7 +167,10 @@ def _is_named(interface: Interface, config: HaConfig) -> bool:
 
 
 def _device(saved: Interface, address: str, here: Machine) -> str:
-    """Return the local interface that is in a saved interface's network, or the saved name if there is none."""
+    """Return the name of the local interface in the same network as an interface recorded in the backup.
+
+    If there is none, return the recorded name.
+    """
     near = [each.device for each in here.interfaces if parsed(address) in each.network]
     if is_link_local(address):  # Every interface is in the link-local network.
         near = [each.device for each in here.interfaces if each.address == canonical_address(address)]

@@ -23,7 +23,10 @@ from manage.common.atomic_files import write_atomically
 
 
 def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
-    """Report missing packaged files. A service whose agent is missing would be stopped or never started."""
+    """Report files that packages provided on the backed-up node and that are missing on this machine.
+
+    A service whose agent is missing would be stopped or never started.
+    """
     for name, package in origin.packaged.items():
         if not (root / name.lstrip("/")).exists():
             yield Finding(f"the configuration needs {name}, which is missing", f"install the package {package}")
@@ -72,7 +75,10 @@ def restore(
 
 
 def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
-    """Write a file that `JoinFiles` does not manage. Return the backup path of the file that it replaces, if any."""
+    """Restore one file that is not part of the `JoinFiles` transaction, and register its rollback in `undo`.
+
+    If a different file was at `path`, return the path to which it was moved.
+    """
     if path.is_file() and path.read_bytes() == file.content:
         return None
     aside = Path(f"{path}~") if os.path.lexists(path) else None

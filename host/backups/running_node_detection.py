@@ -48,7 +48,10 @@ def listen_for_heartbeats(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbe
 
 
 def running_corosync_nodes(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
-    """Map each running peer to whether the running peers are a majority of all peers."""
+    """Return the peers that are running, as the keys of a dictionary.
+
+    All values are the same: True if more than half of the peers in `others` are running.
+    """
     running = [name for name, addresses in others.items() if reachable_addresses(config, addresses)]
     return dict.fromkeys(running, 2 * len(running) > len(others))
 

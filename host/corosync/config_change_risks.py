@@ -14,14 +14,17 @@ from heartbeat.file_changes import RingNow, WatchdogNow
 
 
 class Risk(Struct, frozen=True):
-    """One reason to refuse a change."""
+    """One reason to refuse a change to corosync.conf."""
 
     kind: Literal["startup", "membership", "quorum", "timing", "fencing"]
     text: str
 
 
 class RunningCluster(Struct, frozen=True):
-    """The state that a change is compared with. The mappings are keyed by node name."""
+    """The state of the running cluster against which a corosync.conf change is checked.
+
+    The mappings are keyed by node name.
+    """
 
     rings: Mapping[str, RingNow]
     node_ids: Mapping[str, int]
@@ -31,7 +34,7 @@ class RunningCluster(Struct, frozen=True):
 
 
 def file_risks(root: Section) -> Iterator[Risk]:
-    """Yield the risks that do not depend on the state of the cluster. Raises BadConf."""
+    """Yield the risks in a parsed corosync.conf that do not depend on the state of the cluster. Raises BadConf."""
     quorum, timeouts = read_quorum(root), read_timeouts(root)
     yield from (Risk("startup", f"Corosync would not start: {error}") for error in quorum.startup_errors)
     if root.get("quorum.provider") != PROVIDER:

@@ -48,10 +48,16 @@ def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
 
 
 class Rollout:
-    """One cluster-wide change, based on the local corosync.conf and the current members. Its methods raise Failure."""
+    """Applies one change to corosync.conf on all current members, starting from the local file.
+
+    Its methods raise Failure.
+    """
 
     def __init__(self, client: Client, *, force: bool = False) -> None:
-        """Query the members. With `force`, accept a short token timeout and the loss of watchdog fencing."""
+        """Prepare a corosync.conf change by reading the local file and querying each member's Corosync state.
+
+        With `force`, the change may set a short token timeout or cause the loss of watchdog fencing.
+        """
         self._client, self._force = client, force
         self._seen = self._request(None, trial=True)
         self.rings = rings_of(self._seen)
@@ -97,10 +103,11 @@ class Rollout:
                 self._reload()
 
     def move(self, name: str, addresses: Mapping[int, str], *, trial: bool = False) -> None:
-        """Change a node's addresses on the given links.
+        """Change a node's addresses on the given Corosync links.
 
-        A running Corosync cannot change an address, so the node is briefly removed from the list if it is offline.
-        Otherwise the links are briefly removed, provided that another link works.
+        A running Corosync cannot change an address in place. An offline node is therefore removed from the node list
+        and added again. For an online node, the affected links are removed and added again, provided that another link
+        works.
         """
         with local_corosync.conf_errors_as_failure():
             before = text = self.text
@@ -157,10 +164,10 @@ class Rollout:
     def rotate_key(self) -> None:
         """Give all members a new Corosync key, and enable encryption if the transport supports it.
 
-        Each node uses the key as soon as it has loaded it, and drops the old key one token rotation later. A node that
-        loads it slightly late misses a message and cannot switch until that message is retransmitted. miss_count_const
-        is therefore set to 1 during the change. After the default five rotations, no peer could decrypt the node's
-        request.
+        Each node uses the new key as soon as it has loaded it, and drops the old key one token rotation later. A node
+        that loads the key slightly late misses a message, and cannot switch until that message is retransmitted. By
+        default it would request the retransmission after five rotations, when no peer could decrypt the request any
+        more. miss_count_const is therefore set to 1 during the change.
         """
         if self.root.all("totem.key"):
             text = "cannot rotate a key that is stored in corosync.conf. Remove totem.key, and"
@@ -212,7 +219,9 @@ class Rollout:
             )
 
     def _refuse_risks(self, text: str, leaving: str = "") -> None:
-        """Refuse the risks of a reload, and the defects that this change adds to the file."""
+        """Raise Failure if the new corosync.conf `text` is unsafe to reload, or has defects that the current file
+        lacks.
+        """
         with local_corosync.conf_errors_as_failure():
             root, known = parse(text), set(file_risks(self.root))
             risks = [risk for risk in file_risks(root) if risk not in known]
@@ -250,9 +259,9 @@ class Rollout:
         self._wait(before)
 
     def _wait(self, before: Mapping[str, RingNow]) -> None:
-        """Wait until all members use the new settings.
+        """Wait until Corosync on all members uses the new settings.
 
-        Ignore those already pending `before`, which may need a restart.
+        Settings that were already unapplied in the earlier state `before` are ignored, because they may need a restart.
         """
         waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
         until = time.monotonic() + _IN_FORCE_S

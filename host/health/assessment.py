@@ -39,7 +39,10 @@ def all_findings(
 
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:
-    """Report recently discarded conflicting configurations, because a user's change may have been lost."""
+    """Yield a finding for each CIB that was recently discarded because it conflicted with another partition's CIB.
+
+    A user's change may have been lost with it.
+    """
     summary = "a conflicting configuration was discarded, and a copy is saved on this node"
     advice = advise("List the discarded configurations", "crm cib divergences")
     for each in kept:

@@ -84,7 +84,11 @@ def about_device(rings: Rings) -> Iterator[Finding]:
 
 
 def _differing_groups(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:
-    """List the nodes grouped by a digest, as in `n1, n2 and n3`. Return an empty string if all digests are equal."""
+    """Describe which nodes have matching Corosync files, by grouping them on the digest that `mark_of` returns.
+
+    For example, `n1, n2 and n3` means that n3 differs from the other two. Return an empty string if all digests are
+    equal.
+    """
     groups: dict[bytes, list[str]] = {}
     for node, ring in rings.items():
         if not ring.trouble:

@@ -28,7 +28,7 @@ def about_replication(status: ClusterStatus, cib: Document | bytes, *, is_live: 
 
 
 def replication_findings(replicas: Iterable[Replica]) -> Iterator[Finding]:
-    """Yield a finding for each instance with a problem, and one for each resource without any."""
+    """Yield a finding for each database instance with a replication problem, and one for each healthy resource."""
     by_resource: dict[str, list[Replica]] = {}
     for each in replicas:
         if each.instance.agent in (*_CHECKED, *_UNCHECKED):

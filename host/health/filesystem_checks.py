@@ -25,7 +25,10 @@ _FREE_SPACE = advise("Delete files there, or enlarge the file system")
 
 
 def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
-    """Yield at most one finding for each file system. `{}` in a finding stands for this node."""
+    """Check the file systems that hold the resources' directories, and yield at most one finding for each.
+
+    In a finding's text, `{}` is a placeholder for this node's name.
+    """
     mounts = read_mounts()
     reported = set()
     for probe in probes:

@@ -31,7 +31,9 @@ def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
 
 
 def published(finding: Finding, checked_at: int) -> Finding:
-    """Return a finding with the time of its check and without quotations from protected files."""
+    """Return a health finding for display to clients: add the check time and remove text quoted from
+    protected files.
+    """
     if finding.code in _QUOTING_FILES:
         cause = "the details are shown only to root"
         finding = replace(finding, text=f"{finding.summary}: {cause}", cause=cause)
@@ -39,7 +41,7 @@ def published(finding: Finding, checked_at: int) -> Finding:
 
 
 def problem_of(finding: Finding) -> Problem:
-    """Return a finding as alerts report it."""
+    """Convert a health finding to the `Problem` record that is used to send alerts."""
     identity = (finding.facts.get(name, "") for name in ("id", "report", "nodes"))
     key = repr((finding.code, finding.node, finding.resources[:1], *identity))
     variables = {

@@ -101,9 +101,10 @@ def _check_files(node: str) -> Remedy:
 
 
 def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict[str, str]) -> Iterator[Finding]:
-    """Report errors and pending edits. Advise a reload or restart only if the edits are safe to apply.
+    """Yield findings for errors and unapplied edits in each member's ha.cf and authkeys.
 
-    `unlike`: the differences between the members' ha.cf, by directive. `conflicts`: the result of `key_conflicts`.
+    A reload or restart is advised only if the edits are safe to apply. `unlike` has the differences between the
+    members' ha.cf files, by directive. `conflicts` is the result of `key_conflicts`.
     """
     trials = {member.node: member.taken for member in members}
     for node, conflict in conflicts.items():
@@ -331,7 +332,7 @@ def _without_ipv6(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _cut_off(silent: set[tuple[str, str]]) -> str:
-    """Name the two sides of a link failure that isolates one node in both directions.
+    """If a link failure isolates exactly one node in both directions, return text that names it and the other nodes.
 
     Otherwise return an empty string.
     """

@@ -106,7 +106,10 @@ def _is_reported(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
 
 
 def from_machine(finding: Finding, node: str) -> Finding:
-    """Restrict a finding of a remote or guest node, which must not suggest a command to run on a member."""
+    """Sanitise a health finding received from a remote or guest node.
+
+    Such a node may suggest a command to run on itself, but never one to run on a cluster member.
+    """
     way = finding.remedy
     if way is not None:
         command = map(printable, (way.action, *way.arguments)) if way.on == node else ()
@@ -122,7 +125,10 @@ def from_machine(finding: Finding, node: str) -> Finding:
 
 
 def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
-    """Insert the names of the nodes. The finding of a released version has neither a code nor a summary."""
+    """Return the finding with the names of `nodes` in place of its `{}` placeholder.
+
+    Also fill in a default code and summary, which findings from older releases lack.
+    """
     text, summary = (each.replace("{}", listed(nodes), 1) for each in (finding.text, finding.summary or finding.text))
     code, facts = finding.code or "surroundings.other", {**finding.facts, "nodes": tuple(nodes)}
     return msgspec.structs.replace(finding, text=text, summary=summary, code=code, facts=facts)

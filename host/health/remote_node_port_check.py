@@ -15,7 +15,10 @@ _PINGS = icmp.EchoSchedule(attempts=2, interval_s=0.2, timeout_s=1.0)
 
 
 def about_port(node: str, address: MachineAddress) -> Finding | None:
-    """Probe a disconnected node. Return None if the probe adds no information. `{}` stands for this member."""
+    """Test the TCP port of a disconnected remote node, and return a finding if it is closed or blocked.
+
+    Otherwise return None. In the finding's text, `{}` is a placeholder for the local node's name.
+    """
     try:
         socket.create_connection((address.host, address.port), _CONNECT_S).close()
     except ConnectionRefusedError:

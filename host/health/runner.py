@@ -49,7 +49,10 @@ def read_state(backend: Backend) -> tuple[bytes, ClusterStatus]:
 
 
 def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[Finding]) -> list[Finding]:
-    """Return all findings, given those of the checks that query the nodes."""
+    """Run the health checks on the CIB and status, and return their findings combined with `live`.
+
+    `live` has the findings of the checks that query the nodes.
+    """
     if backend.live:
         with suppress(ClientError):
             live = [*live, *about_divergences(backend.client().divergences(), int(time.time()))]

@@ -32,11 +32,13 @@ _OF_COROSYNC = "corosync"
 
 
 def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: bool = False) -> list[Path]:
-    """Link all command names to Pacekeeper, and return the sorted paths whose original files are diverted.
+    """Link the cluster commands, such as `crm`, to Pacekeeper, and return the sorted paths whose originals are
+    diverted.
 
-    With `keeps_corosync`, Corosync may be running and keeps its own tools. Raises `InstallError` before any change if a
-    name is diverted by someone else, or if Pacemaker or Corosync is running and `beside_others` is false. Errors from
-    dpkg or the file system raise it too.
+    With `keeps_corosync`, Corosync may be running and keeps its own tools.
+
+    Raises `InstallError` before any change if a command is already diverted by someone else, or if Pacemaker or
+    Corosync is running and `beside_others` is false. Errors from dpkg or the file system also raise `InstallError`.
     """
     running = [] if beside_others else pacemaker_detection.running()
     if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
@@ -71,9 +73,9 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
 
 
 def restore_originals(root: Path = MACHINE) -> list[Path]:
-    """Restore the other packages' files, and return their sorted paths.
+    """Restore the commands of other packages that Pacekeeper's links replaced, and return their sorted paths.
 
-    Names that no other package provides stay linked while Pacekeeper is installed. Raises `InstallError`.
+    Commands that no other package provides stay linked while Pacekeeper is installed. Raises `InstallError`.
     """
     with locked(root):
         restored, diversions, known = [], Diversions(root), programs()

@@ -153,7 +153,7 @@ def are_placed(root: Path = Path("/")) -> bool:
 
 
 def keep_corosync(root: Path = Path("/")) -> bool:
-    """Return whether the units were installed for a node that uses Corosync."""
+    """Return whether Pacekeeper's compatibility units were installed so that the real Corosync unit stays in use."""
     return _is_ours(below(root, UNITS / ON_COROSYNC))
 
 

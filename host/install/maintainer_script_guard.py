@@ -50,7 +50,10 @@ _UNITS = Path("/etc/systemd/system")
 
 
 def place(root: Path = MACHINE) -> None:
-    """Install the wrappers, except for programs that someone else has diverted. Raises `InstallError`."""
+    """Install wrappers that keep other packages' maintainer scripts from stopping or disabling the cluster's units.
+
+    Programs that someone else has diverted are skipped. Raises `InstallError`.
+    """
     units = below(root, _UNITS)
     wrapper_scripts.place(
         root, {each: _FILTER.format(program=below(root, wrapper_scripts.aside(each)), units=units) for each in PROGRAMS}
@@ -58,5 +61,8 @@ def place(root: Path = MACHINE) -> None:
 
 
 def remove(root: Path = MACHINE) -> None:
-    """Remove the wrappers and restore the original programs. Raises `InstallError`."""
+    """Remove the wrappers around the programs that maintainer scripts use to control units, and restore the originals.
+
+    Raises `InstallError`.
+    """
     wrapper_scripts.remove(root, PROGRAMS)

@@ -42,7 +42,10 @@ exit 1
 
 
 def place(root: Path = MACHINE) -> None:
-    """Install the wrapper if pcs is installed. Raises `InstallError`."""
+    """If pcs is installed, wrap it so that its remote node commands print the equivalent `crm` command.
+
+    Raises `InstallError`.
+    """
     wrapper_scripts.place(root, {PROGRAM: _FILTER.format(program=below(root, wrapper_scripts.aside(PROGRAM)))})
 
 

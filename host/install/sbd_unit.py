@@ -28,7 +28,10 @@ REQUIRED = ["add-requires", "heartbeat.service", "sbd.service"]
 
 
 def bind_to_node(engine: Engine) -> None:
-    """Make the node require sbd, with the stop behaviour that its stack needs. Raises `InstallError` and OSError."""
+    """Make Pacekeeper's systemd unit require sbd, and write the drop-in that sets how sbd is stopped.
+
+    The drop-in depends on the cluster stack `engine`. Raises `InstallError` and OSError.
+    """
     write(DROP_IN, TEXTS[engine])
     if refusal := systemd_unit.run_systemctl(*REQUIRED):
         raise InstallError(f"'systemctl {' '.join(REQUIRED)}' failed: {refusal}")

@@ -129,7 +129,10 @@ def settings(programs: Path, family: Family) -> dict[Path, str]:
 
 
 def units(directory: Path, programs: Path) -> dict[Path, str]:
-    """Return the systemd files by path, except the member's own unit, which `heartbeat_unit` provides."""
+    """Return the content of the systemd units, drop-ins and generator to install, keyed by path.
+
+    `heartbeat.service` is not included, because `heartbeat_unit` provides it.
+    """
     return {
         directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
         directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),

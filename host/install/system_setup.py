@@ -43,7 +43,7 @@ _UNITS = Path("/etc/systemd/system")
 
 
 def install() -> list[str]:
-    """Create everything that is missing, and return messages for the user.
+    """Set up this machine for Pacekeeper, creating any missing accounts and files, and return messages for the user.
 
     The cluster is neither started nor enabled. Raises `InstallError`.
     """
@@ -120,7 +120,10 @@ def release_unit() -> None:
 
 
 def release() -> list[Path]:
-    """Return the command names and units to their packages, and return the restored paths. Raises `InstallError`."""
+    """Restore the commands and systemd units of other packages that Pacekeeper replaced, and return their paths.
+
+    Raises `InstallError`.
+    """
     _restore_original_units()
     maintainer_script_guard.remove()
     pcs_wrapper.remove()
@@ -174,7 +177,11 @@ def _place_units(*, keeps_corosync: bool) -> None:
 
 
 def _restore_original_units() -> None:
-    """Restore the original units. Do this before releasing the names, whose marker keeps Pacemaker from starting."""
+    """Restore the original Pacemaker and Corosync units, and stop the compatibility units that replaced them.
+
+    Call this before the original commands are restored, because that step removes the marker file that keeps Pacemaker
+    from starting.
+    """
     if compatibility_units.are_placed():
         ours = compatibility_units.installed_units()
         _change_unit(compatibility_units.restore_originals)
@@ -191,7 +198,10 @@ def _start_compatibility_units() -> None:
 
 
 def _update_wrappers() -> None:
-    """Install the wrappers only where they are needed, because the scripts of every package run through them."""
+    """Install or remove the wrappers that protect the cluster's units from package scripts, and wrap pcs if needed.
+
+    The former are installed only where they are needed, because the scripts of every package run through them.
+    """
     if compatibility_units.are_placed() or heartbeat_unit.conflicts_with_package():
         maintainer_script_guard.place()
     else:
@@ -228,7 +238,10 @@ def _files() -> dict[Path, str]:
 
 
 def _has_use(path: Path) -> bool:
-    """Return whether to install a file: always for systemd, otherwise only if its directory already exists."""
+    """Return whether a system file should be installed.
+
+    Files for systemd always are; any other file only if its directory already exists.
+    """
     return path.is_relative_to(_UNITS.parent) or path.parent.is_dir()
 
 

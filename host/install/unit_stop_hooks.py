@@ -28,10 +28,12 @@ _MORE_TIME_S = 60.0
 
 
 def action_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
-    """Return the action that a job of the `pacemaker` unit requires for the node: `stop`, `restart` or an empty string.
+    """Return the action to forward from the `pacemaker` compatibility unit to Pacekeeper's unit `node`.
 
-    Starting the node turns a stop job of `pacemaker` into a start. If both jobs exist, the stop is therefore the later
-    request, unless the node's own stop hook, whose PID is `ordered_by`, made it.
+    The result is `stop`, `restart` or an empty string. Starting Pacekeeper's unit turns a pending stop job of
+    `pacemaker` into a start. If a start of `node` and a stop of `pacemaker` are both pending, the stop is therefore the
+    later request. The exception is a stop requested by the stop hook of `node` itself, which is recognised by the
+    requester's PID, `ordered_by`.
     """
     if asked == "restart":
         return asked if node.active == "active" and not node.job else ""
@@ -51,7 +53,10 @@ def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool, on_corosync: b
 
 
 def on_pacemaker_stop() -> str:
-    """Forward a stop or restart of `pacemaker` to the node and wait for it to stop. Return systemd's error, if any."""
+    """Forward a stop or restart of the `pacemaker` compatibility unit to Pacekeeper's unit, and wait for the stop.
+
+    Return systemd's error, if any.
+    """
     node = systemd_unit.query_unit()  # Query the node first, so that the next query reflects any new start.
     asked = systemd_unit.query_unit(PACEMAKER).job
     if asked not in ("stop", "restart") or (asked == "stop" and _is_followed(node, _ordered_by())):
@@ -93,9 +98,10 @@ def on_node_stop(*, ended_well: bool) -> str:
 
 
 def _is_followed(node: Unit, ordered_by: int) -> bool:
-    """Return whether a stop of `pacemaker` merely results from the node's exit, of which only the stop hook remains.
+    """Return whether the `pacemaker` unit is being stopped only because Pacekeeper's daemon has already exited.
 
-    This is false if the node is about to start again and someone else requested the stop.
+    Pacekeeper's unit `node` is then running just its stop hook. Return False if that unit is about to start again and
+    the stop was not requested by the hook.
     """
     return node.sub == "stop-post" and (node.job not in ("start", "restart") or ordered_by == node.control_pid)
 

@@ -179,10 +179,10 @@ def _remove(path: Path) -> None:
 
 
 def _change_voters(state: Path, nodes: tuple[str, ...]) -> None:
-    """Store `nodes` as this node's voter list.
+    """Store `nodes` as this node's list of the nodes that count towards quorum. Raises Failure and OSError.
 
-    An empty tuple selects the nodes in ha.cf. The incarnation and voting records are kept, because the node may rejoin
-    its previous cluster. Raises Failure and OSError.
+    An empty tuple selects the nodes in ha.cf. The stored incarnation number and membership votes are kept, because the
+    node may rejoin its previous cluster.
     """
     known = _read_durable_state(state)
     if known.nodes != nodes:

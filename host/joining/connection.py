@@ -39,7 +39,7 @@ class JoinRefused(Exception):
 
 
 class ClusterBusy(JoinRefused):
-    """The request has to wait for the change that the text describes, and can be repeated."""
+    """The join must wait for another change to the cluster, and can be retried. The message describes that change."""
 
 
 class JoinConnection:

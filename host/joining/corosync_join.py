@@ -26,7 +26,9 @@ _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
 def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
-    """Return the Corosync configuration, key and stack record for a new cluster."""
+    """Return the files for a new Corosync cluster: corosync.conf, the key, and the file that records the
+    cluster stack.
+    """
     conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
     return [
         File("corosync", config_files.CONF.name, encoded(conf), 0o644),
@@ -94,9 +96,10 @@ def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> 
 
 
 def _test_port(address: str, port: int) -> int:
-    """Return Corosync's UDP port for the link test if it is free, or else another free port.
+    """Return the UDP port for the connectivity test before a join: Corosync's port if it is free, or else any free
+    port.
 
-    Corosync binds its port only when it has a peer, which already shows that the port is reachable. Raises OSError.
+    Corosync binds its port only when it has a peer, so a port in use is already known to be reachable. Raises OSError.
     """
     with socket.socket(family_of(address), socket.SOCK_DGRAM) as trying:
         try:

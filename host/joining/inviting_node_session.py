@@ -81,7 +81,11 @@ class JoinSession:
                     raise ValueError("unexpected second Knock message")
 
     def _wait_for_lock(self) -> None:
-        """Take the lock before the welcome, because another join changes the members and ports that it lists."""
+        """Wait for the cluster-wide lock that serialises joins.
+
+        The lock is taken before the `Welcome` reply is sent, because another join would change the members and ports
+        that the reply lists.
+        """
         until = time.monotonic() + SILENT_WAIT_S
         while holder := self._lock.try_acquire():
             pause()
@@ -128,7 +132,7 @@ class JoinSession:
         self._visitor.answer(Joined())
 
     def end(self) -> None:
-        """Undo a join that did not complete, then let the next change begin. Raises Failure, ClientError."""
+        """Undo the join if it did not complete, then release the membership lock. Raises Failure and ClientError."""
         try:
             if self.is_member:
                 self._cluster.settled_members()

@@ -29,9 +29,10 @@ def about_name(name: str) -> Iterator[Finding]:
 
 
 def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[str]) -> Iterator[Finding]:
-    """Report a node name that resolves on the node `where` to none of the named node's `own` addresses.
+    """Report a problem if, on the node `where`, the node name `name` resolves only to addresses of other machines.
 
-    An address family is ignored if the node has no address in it, or only link-local ones.
+    `own` lists the real addresses of the node `name`. An address family is ignored if that node has no address in it,
+    or only link-local ones.
     """
     lasting = [address for address in own if not is_link_local(address)]
     found = [address for address in found if is_ipv6(address) in map(is_ipv6, lasting)]
@@ -56,7 +57,10 @@ def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Find
 
 
 def about_pending_edits(inviting: str, trials: Mapping[str, FilesTaken]) -> Iterator[Finding]:
-    """Report edits on the inviting node that the members do not use. The new node would start with those files."""
+    """Report edits to the inviting node's configuration files that the running members have not applied.
+
+    The new node would start with the edited files.
+    """
     if conflict := key_conflicts(trials).get(inviting):
         yield Finding(conflict, ADVICE)
     for setting in trials[inviting].settings:

@@ -27,7 +27,7 @@ class PathTest:
     """One side's state of the connectivity test for all links."""
 
     def __init__(self, marker: bytes, side: int, mtus: Sequence[int], headers: Sequence[int]) -> None:
-        """Start a test.
+        """Start a connectivity test between a joining machine and the inviting node.
 
         `side` is 0 or 1, so that a machine can ignore its own datagrams. `mtus` and `headers` give the local MTU and
         the header size for each link.

@@ -93,7 +93,10 @@ class MemberAdmission:
         )
 
     def settled_members(self) -> dict[str, FilesTaken]:
-        """Return each member's result of a trial reload. After a membership change, wait until all can answer."""
+        """Have all members check their ha.cf and authkeys in a dry-run reload, and return the results by node.
+
+        After a membership change, retry until all members can answer.
+        """
         until = time.monotonic() + SETTLE_S_MAX
         while True:
             try:

@@ -29,17 +29,25 @@ WAIT_S_MAX = 1800.0
 
 
 def pause() -> None:
-    """Wait before the next attempt, for a random time so that two claimants do not collide again."""
+    """Sleep before the next attempt to take the lock, for a random time so that competing processes do not collide
+    again.
+    """
     time.sleep(random.uniform(0.3, 1.5))
 
 
 class MembershipLock:
-    """One process's claim on the membership lock. Methods raise ClientError unless stated otherwise."""
+    """One process's handle on the cluster-wide lock that serialises membership changes such as joins.
+
+    Methods raise ClientError unless stated otherwise.
+    """
 
     def __init__(
         self, purpose: str, connect: Callable[[], Client] = Client.connect, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        """Prepare a claim. `purpose`, such as "the join of n3", is shown to users who wait for the lock."""
+        """Create a handle on the membership lock without acquiring it.
+
+        `purpose`, such as "the join of n3", is shown to users who wait for the lock.
+        """
         self._purpose, self._connect, self._clock = purpose, connect, clock
         self._name = PREFIX + os.urandom(6).hex()
         self._deadline = clock() + WAIT_S_MAX
@@ -49,7 +57,10 @@ class MembershipLock:
         self._renewer = threading.Thread(target=self._keep_renewing, daemon=True)
 
     def try_acquire(self) -> str:
-        """Return an empty string if the lock is now held, or else a description of its holder."""
+        """Try to take the membership lock.
+
+        Return an empty string on success, or else a description of the operation that holds the lock.
+        """
         holder = self._other_claim()
         if not holder:
             self._is_claimed = True
@@ -64,12 +75,17 @@ class MembershipLock:
         return holder
 
     def renew(self) -> None:
-        """Show that the holder is alive. A claim that was removed is not restored."""
+        """Refresh the membership lock, so that other processes do not treat it as abandoned.
+
+        If this process has already lost the lock, raise ClientError instead of taking it again.
+        """
         self.verify()
         self._write(f"{self._clock():.0f} {self._purpose}")
 
     def verify(self) -> None:
-        """Raise ClientError if the claim was removed, because this process or its node seemed to be gone."""
+        """Raise ClientError if this process has lost the membership lock because it, or its node, appeared to
+        be dead.
+        """
         with self._connect() as client:
             is_missing = not client.attributes_in_memory(name=self._name).values
             # A controller that is older than its tools, as during an upgrade, may report no private attributes at all.
@@ -78,7 +94,7 @@ class MembershipLock:
                 raise ClientError(exit_codes.TRY_AGAIN, text)
 
     def release(self) -> None:
-        """Withdraw the claim. Raises nothing: a claim that stays behind expires."""
+        """Release the membership lock. Errors are ignored, because a lock that is not released expires."""
         self._released.set()
         if self._renewer.is_alive():
             self._renewer.join()
@@ -96,7 +112,10 @@ class MembershipLock:
             client.update_attribute(self._name, value, lifetime="reboot", private=True)
 
     def _other_claim(self) -> str:
-        """Describe another process's live claim, if there is one. Remove abandoned claims."""
+        """Describe the operation of any other process that holds or is acquiring the membership lock.
+
+        Lock entries that their processes have abandoned are removed.
+        """
         holder, now = "", self._clock()
         with self._connect() as client:
             for node, name, value in client.attributes_in_memory().values:

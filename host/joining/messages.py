@@ -143,13 +143,16 @@ class Refused(Struct, frozen=True, tag=True):
 
 
 class Busy(Struct, frozen=True, tag=True):
-    """Another change of the cluster is in progress. The new machine sends Knock again."""
+    """The reply to a joining machine while another change to the cluster is in progress.
+
+    The machine retries by sending its first message, `Knock`, again.
+    """
 
     holder: str
 
 
 class Welcome(Struct, frozen=True, tag=True):
-    """The reply to a valid secret, which describes the cluster."""
+    """The inviting node's description of the cluster, sent to a new machine that has presented a valid join secret."""
 
     machine: Machine
     """The inviting node."""
@@ -200,7 +203,7 @@ class Admitted(Struct, frozen=True, tag=True):
 
 
 class Joined(Struct, frozen=True, tag=True):
-    """The new node is a member and has its vote."""
+    """The final reply of a join: the new node is a member and counts towards quorum."""
 
 
 FromInviting = Refused | Welcome | PathsTried | Admitted | Joined | Busy

@@ -117,7 +117,10 @@ class RemoteAdmission:
         return Welcome(this_machine(), names[0] if names else "", members, (), b"", findings, remote=offer)
 
     def files(self) -> tuple[File, ...]:
-        """Issue the machine's certificate files. The cluster accepts the certificate only after `enter`."""
+        """Issue the new remote node's certificate files.
+
+        The cluster accepts the certificate only after `enter` has added the node to the CIB.
+        """
         files, self._certificate = issue_for(self._config, self.name)
         return tuple(
             File("config", f"{DIRECTORY}/{name}", content, 0o600 if name == MACHINE else 0o644)
@@ -132,7 +135,10 @@ class RemoteAdmission:
         edit(self._backend, partial(enter, name=self.name, certificate=self._certificate, connection_to=connection_to))
 
     def _checked(self) -> tuple[Document, ConfiguredRemote | None]:
-        """Repeat the invitation's checks, since the cluster may have changed. Return the CIB and the node's entry."""
+        """Check again that the remote node can be added, since the cluster may have changed after the invitation.
+
+        Return the CIB and the node's existing configuration, if any.
+        """
         refuse_earlier_versions(self._backend)
         document = self._backend.parsed()
         check_remote_name(document, self.name, guest=self._guest)

@@ -28,7 +28,7 @@ class JoinToken(Struct, frozen=True):
     secret: bytes
 
     def __repr__(self) -> str:
-        """Omit the secret, because the result may appear in an error message."""
+        """Return a representation without the secret, because it may appear in an error message."""
         return f"JoinToken({self.fingerprint.hex()})"
 
     @property

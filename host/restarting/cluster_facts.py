@@ -21,7 +21,10 @@ from manage.drill.quorum import Votes, corosync_votes
 
 
 def member_trials(client: Client) -> dict[str, FilesTaken]:
-    """Return each member's result of a trial reload, or an empty mapping if there is no DC. Raises ClientError."""
+    """Have all members check their ha.cf and authkeys in a dry-run reload, and return the results by node.
+
+    The result is empty if there is no DC. Raises ClientError.
+    """
     members = client.change_files(None, trial=True).members if client.state().dc else ()
     return {member.node: member.taken for member in members}
 

@@ -35,7 +35,7 @@ class ClusterFacts(Struct, frozen=True):
 
 
 def rings_in(trials: Mapping[str, FilesTaken]) -> dict[str, RingNow]:
-    """Return the state of Corosync by member."""
+    """Extract each member's Corosync state from the results of a dry-run reload, keyed by node name."""
     return {node: trial.now.ring for node, trial in trials.items() if trial.now and trial.now.ring}
 
 

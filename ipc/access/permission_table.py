@@ -115,7 +115,7 @@ def may(who: ClientCategory, deed: Privilege) -> bool:
 
 
 def may_enter(who: ClientCategory, door: AccessPoint) -> bool:
-    """Return whether a client category may perform any operation on an interface."""
+    """Return whether a client category may perform at least one operation through a socket, port or directory."""
     return any(right(who, deed) is not Right.NO for deed, its_door in ACCESS_POINT_OF.items() if its_door is door)
 
 

@@ -36,7 +36,10 @@ def is_secret(name: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
 
 
 def is_masked(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
-    """Return whether a value is a secret or contains one, such as `user=a,password=b`. False without patterns."""
+    """Return whether a value is a secret or contains one, such as `user=a,password=b`.
+
+    `patterns` selects the names of secrets. If it is empty, the result is always False.
+    """
     if is_secret(name, patterns):
         return True
     named = (is_secret(found[1], patterns) for found in _SETTING.finditer(value))

@@ -80,7 +80,7 @@ class NodeDirectories:
 
     @property
     def cib(self) -> Path:
-        """The directory with cib.xml, its sidecar and archives."""
+        """The directory that holds cib.xml, its companion metadata file and the archived versions."""
         return self.state / "cib"
 
 

@@ -11,8 +11,8 @@ class Note(msgspec.Struct, frozen=True, tag=True):
     """A structured log record.
 
     `event` is a stable dotted name such as `view.installed`, `text` is a sentence for people, and `fields` holds data
-    for programs. Levels from `status_notices` upwards are logged by default. Use them for cluster decisions and for
-    conditions that need an administrator.
+    for programs. Levels from `notice` upwards are logged by default. Use them for cluster decisions and for conditions
+    that need an administrator.
     """
 
     level: Level

@@ -31,7 +31,7 @@ class SystemLog:
     """A non-blocking syslog client. It drops lines that syslog cannot accept, since the node has its own log."""
 
     def __init__(self, process: str, facility: str, path: str = _SOCKET) -> None:
-        """An empty `facility` disables sending."""
+        """Create a syslog client that logs under the name `process`. An empty `facility` disables sending."""
         self._tag = f"{process}[{os.getpid()}]"
         self._facility = FACILITIES.get(facility)
         self._path = path

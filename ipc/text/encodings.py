@@ -7,7 +7,10 @@ _UTF_16 = {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
 
 
 def as_utf8(data: bytes) -> bytes:
-    """Return the text as UTF-8 without a byte-order mark. Data in any other encoding is returned unchanged."""
+    """Convert UTF-8 or UTF-16 data to UTF-8 without a byte-order mark.
+
+    Data in any other encoding is returned unchanged.
+    """
     if data.startswith(_UTF_8):
         return data.removeprefix(_UTF_8)
     encoding = _UTF_16.get(data[:2]) or _unmarked(data)

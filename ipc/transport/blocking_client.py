@@ -44,7 +44,7 @@ class FramedSocket:
     """Sends and receives length-prefixed frames on a connected socket. Use it as a context manager."""
 
     def __init__(self, connected: socket.socket, limit: int = MAX_FRAME_BYTES) -> None:
-        """`limit` is the maximum size of a received frame."""
+        """Wrap a connected socket. `limit` is the maximum size of a received frame."""
         self._frames = FrameReader(limit)
         self._ready: list[bytes] = []
         self._socket = connected
@@ -95,7 +95,7 @@ class BlockingConnection(FramedSocket):
     """A connection to a daemon of this node."""
 
     def __init__(self, path: Path, timeout_s: float | None = 30.0) -> None:
-        """Connect. Raises DaemonUnreachable."""
+        """Connect to the daemon's Unix socket at `path`. Raises DaemonUnreachable."""
         self._path = path
         connecting = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         connecting.settimeout(timeout_s)

@@ -16,7 +16,7 @@ LINES_MAX = 5
 
 
 class UnprivilegedClients:
-    """Counts the connections of unprivileged users, and logs violations with a rate limit."""
+    """Limits the connections of unprivileged users to a daemon, and logs rate-limited warnings about such clients."""
 
     def __init__(self, log: Callable[[Note], None]) -> None:
         self._counted = RateLimitedLog(log)

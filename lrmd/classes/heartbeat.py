@@ -13,7 +13,10 @@ class HeartbeatClass(Scripts):
     """Heartbeat version 1 scripts, whose arguments are the parameters named 1, 2 and so on, then the action."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str], configuration: Path) -> None:
-        """`base` is the common agent environment, and `environ` is the executor's own."""
+        """Set up the lookup of scripts in resource.d and the init script directories.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         super().__init__([configuration / "resource.d", *init_directories(environ)], base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:

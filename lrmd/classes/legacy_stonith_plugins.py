@@ -41,7 +41,11 @@ class ClassicPlugins:
     """Finds legacy STONITH plugins by their files, without running any command, and builds their command lines."""
 
     def __init__(self, base: Mapping[str, str], commands: list[Path], directory: Path = DIRECTORY) -> None:
-        """`base` is the common agent environment. `commands` lists the directories to search for `stonith`."""
+        """Set up the lookup of legacy STONITH plugins.
+
+        `base` is the environment common to all agents. `commands` lists the directories to search for the `stonith`
+        program.
+        """
         self._base = base
         self._commands = commands
         self._directory = directory

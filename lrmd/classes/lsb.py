@@ -35,7 +35,10 @@ class Scripts:
     """The init-style scripts in a list of directories. A script that redirects to systemd is run as its unit."""
 
     def __init__(self, directories: Sequence[Path], base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base` is the common agent environment, and `environ` is the executor's own."""
+        """Set up the lookup of scripts in `directories`.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         self._directories = directories
         self._base = base
         self._units = SystemdClass(base, environ)
@@ -105,7 +108,10 @@ class LsbClass(Scripts):
     """LSB init scripts, which take the action as their only argument and have no parameters."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base` is the common agent environment, and `environ` is the executor's own."""
+        """Set up the `lsb` resource class.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         super().__init__(init_directories(environ), base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
@@ -160,7 +166,7 @@ def read_header(script: str) -> dict[str, str]:
 
 
 def metadata(name: str, script: str, standard: str) -> str:
-    """OCF meta-data XML for an init script or a version 1 script."""
+    """Return OCF meta-data XML for an init script or a Heartbeat version 1 resource script."""
     header = read_header(script)
     short = header.get("Short-Description", name)
     long = header.get("Description", short)

@@ -22,7 +22,10 @@ class OcfClass:
     """OCF agents: parameters in the environment, the action as the argument."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base` is the common agent environment, and `environ` is the executor's own."""
+        """Set up the `ocf` resource class.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         self._base = base
         self._root = environ.get("OCF_ROOT") or DEFAULT_OCF_ROOT
         self._prefer_shipped = environ.get(PREFER_SHIPPED_VARIABLE, "") not in ("", "0")

@@ -32,7 +32,11 @@ class ServiceClass:
         return found.prepare(msgspec.structs.replace(operation, agent=agent))
 
     def _resolve(self, agent: AgentName) -> tuple[str, AgentClass]:
-        """Choose lsb or systemd. A resource started as a unit remains one until it stops, even if files change."""
+        """Choose the lsb or systemd class for a `service` agent.
+
+        A resource that was started as a systemd unit is managed as one until it stops, even if scripts or unit files
+        change meanwhile.
+        """
         runs_as_unit = drop_in.is_there(unit := unit_name(agent.type)) or bool(drop_in.recorded_units(unit))
         if self._lsb.redirects_to_systemd(agent.type) if runs_as_unit else self._lsb.has(agent.type):
             return "lsb", self._lsb

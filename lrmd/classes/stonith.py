@@ -20,7 +20,10 @@ class StonithClass:
     """Fence agents, which read the action and the options from standard input."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base` is the common agent environment, and `environ` is the executor's own."""
+        """Set up the `stonith` resource class.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         self._base = base
         self._directories = [*paths(environ.get(FENCE_VARIABLE)), Path("/usr/sbin"), Path("/sbin")]
         self._classic = ClassicPlugins(base, self._directories)

@@ -53,7 +53,10 @@ class SystemdClass:
     """systemd units as cluster resources. They have no parameters."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base` is the common agent environment, and `environ` is the executor's own."""
+        """Set up the `systemd` resource class.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         self._base = base
         given = environ.get(PATH_VARIABLE, "")
         usual = [Path(each) for each in _USUAL] if not given or given.endswith(":") else []
@@ -127,7 +130,7 @@ def unit_name(name: str) -> str:
 
 
 def _is_masked(path: Path) -> bool:
-    """Whether the file is /dev/null, or empty."""
+    """Return whether a unit file masks its unit, because it is empty or a link to /dev/null."""
     try:
         return path.stat().st_size == 0 and not path.is_dir()
     except OSError:

@@ -57,7 +57,7 @@ class SystemdRedirect(NamedTuple):
 
 
 def detect_redirect(script: Path, environment: Mapping[str, str]) -> SystemdRedirect:
-    """Determine from a script's text whether it redirects on a systemd host. The script is not run."""
+    """Determine from an init script's text whether it hands its actions over to systemd. The script is not run."""
     text = _text_with_sourced_files(script, _DEPTH)
     library = next((each for each in LIBRARIES if re.search(each.read_as, text) and each.file.exists()), None)
     if library is None:

@@ -28,9 +28,10 @@ class NotExecuted(Exception):
 
 
 def is_shielded(first: ContainerInit) -> bool:
-    """Return whether the vfork-based `spawn` is safe for this container. Call this before entering it.
+    """Return whether the container cannot tamper with this process, so that `spawn` can safely start agents with vfork.
 
-    Capabilities in a user namespace grant no access to a process whose memory belongs to the host.
+    Call this before entering the container. CAP_SYS_PTRACE is harmless if the container has its own user namespace,
+    because it then grants no access to a process whose memory belongs to the host.
     """
     status = first.status()
     held = int(status["CapBnd"][0], 16) | int(status["CapPrm"][0], 16) | int(status["CapInh"][0], 16)

@@ -68,7 +68,7 @@ def as_script(answer: ToolAnswer) -> bytes:
 
 
 class ToolCalls:
-    """Serves one container's tool calls from construction until `close`."""
+    """Runs cluster command-line tools on behalf of one container, from construction until `close`."""
 
     def __init__(self, directory: Path, run: Callable[[ToolRequest], Awaitable[ToolAnswer]]) -> None:
         """Start listening on the directory's request pipe. Raise `OSError` on failure."""

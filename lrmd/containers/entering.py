@@ -33,7 +33,7 @@ _STATE_DIRECTORIES = ("/run/resource-agents", "/dev/shm/resource-agents")
 
 
 def serve(worker: socket.socket) -> NoReturn:
-    """Run agent calls from the worker in this forked process until it exits.
+    """Run agents inside a container, as the worker process requests them, until this forked process exits.
 
     Each call's arguments are the container, its mounted directory, the cache file and identity (if known) of its init
     process, PROVIDER/TYPE, and the action.
@@ -52,7 +52,8 @@ def serve(worker: socket.socket) -> NoReturn:
 class _ContainerRunner:
     """Runs agents in one container.
 
-    Between calls, its only host handles are the worker's socket and those that watch init.
+    Between calls, the only host file descriptors that it keeps open are the socket to the worker process and those that
+    monitor the container's init process.
     """
 
     def __init__(self, worker: socket.socket) -> None:
@@ -70,7 +71,10 @@ class _ContainerRunner:
         self._poller.register(worker, select.POLLIN)
 
     def serve_call(self) -> None:
-        """Wait for one call and run it. The result of the last call is reported as this process's exit status."""
+        """Wait for one agent call from the worker process, run it in the container, and send back the exit code.
+
+        If this process cannot be reused, it exits with the agent's status instead.
+        """
         if any(descriptor != self._worker.fileno() for descriptor, _ in self._poller.poll()):
             self._worker.shutdown(socket.SHUT_RD)  # The container has exited. Still answer a call in transit.
         _, descriptors = python_agent_process.receive(self._worker, 1)

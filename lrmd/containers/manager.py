@@ -52,7 +52,10 @@ class HostedContainers:
         send: Callable[[SignalGroup], None],
         died: Callable[[str], None],
     ) -> None:
-        """`base` is the common agent environment. `died` is called when a container's init process exits."""
+        """Create the manager of this node's bundle containers.
+
+        `base` is the environment common to all agents. `died` is called when a container's init process exits.
+        """
         self._root = directories.state / "bundles"
         self._notes = directories.run / "bundles"
         self._base = base

@@ -23,7 +23,10 @@ _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _READ_ONLY = -100, 0x1000, 1, 1
 
 @contextmanager
 def read_only_python() -> Iterator[str]:
-    """Yield a read-only path to the interpreter, or the normal path if there is no runtime or the mount fails."""
+    """Yield a path to the Python interpreter on a read-only mount.
+
+    Yield the normal path if no container runtime is installed or the mount fails.
+    """
     program = Path(sys.executable).resolve()
     if not any(map(shutil.which, RUNTIMES)) or _finds_libraries_by_its_path(program):
         yield sys.executable

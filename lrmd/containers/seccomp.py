@@ -40,7 +40,10 @@ def has_filters(first: ContainerInit) -> bool:
 
 
 def unfiltered_marker(init_cache: Path) -> Path:
-    """Return the file that holds the identity of an init process whose filters could not be read."""
+    """Return the path of the marker file that records that a container's seccomp filters could not be read.
+
+    The file identifies the container's init process.
+    """
     return init_cache.with_name(f"{init_cache.name}@unfiltered")
 
 

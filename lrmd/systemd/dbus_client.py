@@ -77,7 +77,10 @@ class Systemd:
         return str(self._get(path, _UNIT, "SourcePath"))
 
     def parts(self, path: str, unit: str) -> list[str]:
-        """Return the dependent units of an umbrella service that runs only `true`. Other units have none."""
+        """Return the dependent units of an umbrella service, which groups other units and itself only runs `true`.
+
+        The result is empty for any other unit.
+        """
         if not unit.endswith(".service"):
             return []
         programs = cast("list[tuple[object, ...]]", self._get(path, _SERVICE, "ExecStart"))
@@ -86,7 +89,9 @@ class Systemd:
         return sorted({*self._names(path, "ConsistsOf"), *self._names(path, "BoundBy")})
 
     def persistent_parts(self, path: str, parts: Iterable[str]) -> list[str]:
-        """Return those of an umbrella unit's `parts` that start with it and should stay active."""
+        """Return the units in `parts` that start together with their umbrella (grouping) unit and should stay
+        active.
+        """
         started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
         return [each for each in parts if each in started and not self._ends_by_itself(each)]
 

@@ -63,9 +63,10 @@ def remove(unit: str) -> None:
 
 
 def record_units(name: str, units: Sequence[str]) -> None:
-    """Record the units that were started under an alias or umbrella name. An empty list deletes the record.
+    """Record which systemd units were started through `name`, which is an alias or a unit that groups other units.
 
-    They must be stopped later even if `systemctl disable` has removed the alias or masking has hidden the dependencies.
+    An empty list deletes the record. The units must be stopped later, even if `systemctl disable` has removed the alias
+    or masking has hidden the dependencies.
     """
     path = path_of(name).with_name(_NOTE)
     if units and list(units) != [name]:
@@ -75,7 +76,7 @@ def record_units(name: str, units: Sequence[str]) -> None:
 
 
 def recorded_units(name: str) -> list[str]:
-    """Return the units recorded as started under this name."""
+    """Return the systemd units that were recorded as started through the alias or grouping unit `name`."""
     return _read(path_of(name).with_name(_NOTE)).split()
 
 
@@ -91,7 +92,10 @@ def is_there(unit: str) -> bool:
 
 @contextlib.contextmanager
 def reload_lock() -> Iterator[None]:
-    """Serialise daemon reloads between operations, so that later ones can find the reload already done."""
+    """Hold a lock that serialises `systemctl daemon-reload` between resource operations.
+
+    An operation that had to wait may then find that the reload is no longer needed.
+    """
     directory = os.open(UNITS, os.O_RDONLY | os.O_CLOEXEC)
     try:
         fcntl.flock(directory, fcntl.LOCK_EX)

@@ -44,7 +44,10 @@ def stop(script: str, *, is_masked: bool) -> bool:
 
 
 def _run(script: str, action: str, is_masked: bool) -> tuple[int, str]:
-    """Run a script and return its exit code and output. A file is used because daemons would hold a pipe open."""
+    """Run an init script and return its exit code and output.
+
+    The output is captured in a file, because a daemon that the script starts would hold a pipe open.
+    """
     with open(os.memfd_create("said"), "w+b") as said:
         ended = subprocess.run(
             ["/bin/sh", "-c", '"$0" "$1"', script, action],  # The shell also runs scripts without `#!`.

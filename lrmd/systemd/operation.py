@@ -63,7 +63,10 @@ class _Service:
     """Whether the service has only an init script and no native unit."""
 
     def ask_script(self, state: UnitState) -> ScriptStatus:
-        """Return the init script's status, if systemd's state is not sufficient."""
+        """Run the init script's `status` action if the unit's state does not show whether the service is running.
+
+        Otherwise return `ScriptStatus.NOTHING`.
+        """
         if not self.is_script and not (self.script and state.is_empty and not self.needed):
             return ScriptStatus.NOTHING
         return init_script.query_status(self.script, is_masked=self.load_state == "masked")
@@ -140,7 +143,9 @@ class _Operation:
         return verdict and (by_script(state, service.script, service.ask_script(state)) or verdict)
 
     def _adopt_running(self, systemd: Systemd, service: _Service) -> None:
-        """Add the shutdown ordering to a unit that was started outside the cluster."""
+        """Install the cluster's drop-in, which sets the order at system shutdown, for a unit started outside the
+        cluster.
+        """
         units = [service.unit, *service.needed]
         missing = [each for each in units if not drop_in.is_ours(each)]
         if not missing or service.load_state != "loaded" or drop_in.PAST_THE_CLUSTER in os.environ:

@@ -135,7 +135,10 @@ def by_script(state: UnitState, script: str, said: ScriptStatus) -> UnitVerdict 
 
 
 def _down(parts: Mapping[str, UnitState]) -> dict[str, UnitState]:
-    """Return the required units that are not running. Units with unmet conditions are exempt, unless all have them."""
+    """Return the units in `parts` that should be running but are not.
+
+    Units whose systemd start conditions are not met are ignored, unless that is true of all the units.
+    """
     needed = {unit: state for unit, state in parts.items() if state.is_condition_met} or parts
     return {unit: state for unit, state in needed.items() if not state.is_running}
 

@@ -44,9 +44,9 @@ def cleanup_scope(copy: WorkingCopy, name: str) -> str:
 
 
 def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone: bool) -> tuple[str, Done]:
-    """Clean up a resource's group or clone by calling `ask`, or only the resource if ACLs deny that.
+    """Clean up the group or clone that contains a resource, or only the resource itself if ACLs deny that.
 
-    Return the name that was cleaned up and the reply. Raises ClientError.
+    The callback `ask` sends the cleanup request. Return the name that was cleaned up and the reply. Raises ClientError.
     """
     whole = name if alone else cleanup_scope(copy, name)
     try:

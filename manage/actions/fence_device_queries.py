@@ -18,10 +18,10 @@ from stonith.events import AgentRan
 
 
 def query_devices(backend: Backend, question: Question, name: str, timeout_ms: int = 0) -> DevicesQueried:
-    """Return the fencer's answer. Raises ClientError and BackendError.
+    """Send a query about fence devices to the fencer, and return its answer. Raises ClientError and BackendError.
 
-    The same query runs in this process, with the caller's own permissions, for a file, for an older controller, and
-    for a user who may only read the configuration.
+    The query runs in this process instead, with the caller's own permissions, if the CIB is a file, the controller is
+    too old to support the query, or the user may only read the configuration.
     """
     if backend.live:
         try:
@@ -35,7 +35,7 @@ def query_devices(backend: Backend, question: Question, name: str, timeout_ms: i
 
 
 def run_locally(query: DeviceQuery | Checkup) -> None:
-    """Run the agent calls of a query on this machine, one at a time."""
+    """Run the fence agent calls that a device query needs on this machine, one at a time."""
     orders = query.begin(_now())
     while orders:
         order = orders.pop(0)

@@ -40,7 +40,7 @@ class DeviceArguments(Struct):
 
 
 def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -> DeviceArguments:
-    """Read `NAME=VALUE` and `NODE:NAME=VALUE`. Raises WrongValue."""
+    """Parse fence device arguments of the forms `NAME=VALUE` and `NODE:NAME=VALUE`. Raises `InvalidDeviceArgument`."""
     known = [parameter.name for parameter in metadata.parameters]
     given = DeviceArguments({}, {})
     for word in words:

@@ -41,7 +41,10 @@ def request_fencing(client: Client, target: str, action: FenceAction = "reboot",
 def _result_from_history(
     client: Client, target: str, action: FenceAction, earlier: set[FenceRecord], since: float
 ) -> str:
-    """Wait for a new record of the action. Only a successful record counts as confirmation. Raises ClientError."""
+    """Wait for the result of a fencing action to appear in the fencing history.
+
+    Only a new, successful entry confirms the fencing. Raises ClientError.
+    """
     for _ in range(int(_OUTCOME_S / _POLL_S)):
         records = [each for each in client.fence_history(target) if each.action == action and each not in earlier]
         if done := next((each for each in records if each.state.succeeded and each.completed_at >= since), None):

@@ -30,7 +30,10 @@ class Placed(Struct, frozen=True):
     home: str
 
     def belongs_to(self, share: Share) -> bool:
-        """Return whether the resource belongs to the given class (all, local or foreign) on its current node."""
+        """Return whether the resource is in the Heartbeat category `share`: all, local or foreign.
+
+        A resource is local if its current node is its preferred node.
+        """
         return share == "all" or (self.node == self.home) == (share == "local")
 
 
@@ -67,7 +70,10 @@ def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
 
 
 def held(copy: WorkingCopy, here: str) -> Literal["all", "local", "foreign", "none"]:
-    """Return whether this node runs all resources, the local ones, the foreign ones or none."""
+    """Return which resources this node runs, in Heartbeat's terms: `all`, `local`, `foreign` or `none`.
+
+    Local resources are those that prefer this node.
+    """
     status = read_status(copy.document)
     running = [each for each in _placed(copy, status) if each.node]
     ready = _ready(status)

@@ -36,7 +36,10 @@ class Proposal(Struct, frozen=True):
 
 
 def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
-    """Return each member's timing data, and the offline nodes. Raises ClientError if a member is too old."""
+    """Return each member's heartbeat timing data, and the names of the offline nodes.
+
+    Raises ClientError if a member's software version is too old.
+    """
     answer = client.change_files(None, trial=True)
     reported = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
     if unable := [name for name, times in reported.items() if times is None]:
@@ -49,7 +52,10 @@ def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
 
 
 def measure(client: Client, *, on: bool) -> None:
-    """Start measuring on all members, or discard their measurements. Call `times_of` first. Raises ClientError."""
+    """Start measuring pauses and round-trip times on all members or, if `on` is false, discard the measurements.
+
+    Call `times_of` first. Raises ClientError.
+    """
     _require_success(client.change_files(MeasureTimes(on)))
 
 

@@ -127,10 +127,10 @@ def finish_move(
     left: str = "",
     force: bool = False,
 ) -> Relocated:
-    """Wait for a move to finish, then remove its constraint unless that would interrupt a resource.
+    """Wait for a resource move to finish, then remove the move's constraint unless that would interrupt a resource.
 
-    `node` is the destination and `left` is the node to leave. A ban that is still needed is replaced by a preference,
-    so that a two-node cluster can still fail over. Raises ActionError and the errors of `edit`.
+    `node` is the destination and `left` is the node to leave. If a ban is still needed, it is replaced by a preference
+    for the new node, so that a two-node cluster can still fail over. Raises ActionError and the errors of `edit`.
     """
     wait_until_idle(backend, on_progress)
     copy = read_copy(backend)

@@ -20,9 +20,10 @@ from manage.status.queries import active_nodes
 
 
 def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:
-    """Run the read-only program for a topic (see `crmd.daemon.health_inspection_runner`) on a node. Raises ClientError.
+    """Run the read-only health inspection named by `topic` on a node, and return its output. Raises ClientError.
 
-    A member of an earlier version ignores the topic and reports its surroundings, so validate the output.
+    The topics are defined in `crmd.daemon.health_inspection_runner`. A member with an earlier software version ignores
+    the topic and always runs the `surroundings` inspection, so the caller must validate the output.
     """
     machine = next((each for each in joined_machines(document) if each.name == node), None)
     if machine is None:
@@ -42,7 +43,10 @@ def inspect_node(document: Document, node: str, topic: str = "surroundings", que
 
 
 def inspect_machine(machine: JoinedMachine, request: Inspect) -> Inspected:
-    """Send an inspection from this member directly to a remote or guest node. Raises ClientError."""
+    """Ask a remote or guest node directly to run a read-only health inspection, and return its output.
+
+    Raises ClientError.
+    """
     try:
         context = member_context(NodeDirectories.from_environment().config)
     except UnusableFile as error:

@@ -24,7 +24,7 @@ _ANSWER_BYTES_MAX = 2 * INSPECTION_BYTES_MAX
 
 
 class NoAnswer(Exception):
-    """The machine did not answer. The text gives the reason."""
+    """A remote or guest node did not answer a request. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ def ask_machine(
     expected: type[Answer],
     timeout_s: float = CONNECT_S,
 ) -> Answer:
-    """Send a request and return the answer. Raises NoAnswer."""
+    """Send a request to a remote or guest node and return its answer. Raises NoAnswer."""
     if machine.address is None:
         raise NoAnswer("the node has no connection resource")
     host, port = machine.address.host, machine.address.port

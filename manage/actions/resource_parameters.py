@@ -48,9 +48,10 @@ def find_resource_for_tool(copy: WorkingCopy, name: str) -> Element:
 
 
 def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
-    """Return (set, nvpair) for each definition of a name in the resource's own sets, in order of precedence.
+    """Return (attribute set, nvpair) for each definition of `name` on the resource itself, in order of precedence.
 
-    Empty IDs match everything. Sets with a rule come last because they apply only conditionally.
+    `set_id` and `pair_id` restrict the search unless they are empty. Sets with a rule come last because they apply only
+    conditionally.
     """
     found = [
         (content, pair)
@@ -63,15 +64,20 @@ def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> 
 
 
 def _pairs_to_change(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
-    """Return the definitions that an update should change: all unconditional ones, or else the first
-    conditional one.
+    """Return the nvpairs that an update of `name` should change.
+
+    These are all its definitions in attribute sets without a rule or, if there are none, the first one in a set with a
+    rule.
     """
     found = _pairs(element, tag, name, set_id, pair_id)
     return [each for each in found if not has_rule(each[0])] or found[:1]
 
 
 def get_parameter(element: Element, tag: str, name: str, set_id: str = "", pair_id: str = "") -> str | None:
-    """Return the effective value from the resource's own sets, optionally restricted to one set or nvpair."""
+    """Return the effective value of a parameter, meta attribute or utilization value set on the resource itself.
+
+    `set_id` and `pair_id` optionally restrict the search to one attribute set or nvpair.
+    """
     found = _pairs(element, tag, name, set_id, pair_id)
     return found[0][1].get("value", "") if found else None
 

@@ -41,7 +41,7 @@ class RestartStep(Struct, frozen=True):
 
 
 class Adjusted(Struct, frozen=True):
-    """A progress event about a conflicting setting that the restart removed or kept."""
+    """A progress event of a resource restart, reporting that a conflicting meta attribute was removed or kept."""
 
     text: str
 
@@ -58,7 +58,7 @@ def restart(
     may_remove: Callable[[str], bool] = lambda what: True,
     limit_ms: int = WAIT_LIMIT_MS,
 ) -> None:
-    """Stop resources, restore their target-role, and wait up to `limit_ms` after each step.
+    """Restart resources by stopping them and then restoring their target-role, waiting up to `limit_ms` for each step.
 
     A name such as `db:1` restarts only that instance. The target-role is restored even if the wait fails. See
     `set_meta_of` for `may_remove`. Raises ActionError and the errors of `edit`.
@@ -93,7 +93,8 @@ def restart_on(
 ) -> None:
     """Restart a resource on one node, leaving the clone's other instances running.
 
-    A ban applies to the whole clone, so `force` is required if it would stop more than the named resource.
+    The restart temporarily bans the whole clone from that node, so `force` is required if that would stop more than the
+    named resource.
     """
     backend.client()
     copy = read_copy(backend)

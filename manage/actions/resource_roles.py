@@ -34,7 +34,7 @@ class UnmanagedResource(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """A clause that gives the reason and the command that resumes management."""
+        """A message fragment that says why the resource is not managed and which command makes it managed again."""
         return f"{self.why} until you run {self.remedy}"
 
 

@@ -74,7 +74,10 @@ def longest_wait(timeouts: Mapping[str, Mapping[str, int]]) -> int:
 
 
 def power_timeout_for_disks(disks: Iterable[str]) -> int:
-    """Return the power_timeout for disks that this node can read, but at least the agent's default."""
+    """Return the fence_sbd power_timeout that suits the SBD disks, but at least the agent's default.
+
+    Only the disks that this node can read are considered.
+    """
     named = [disk.strip() for disk in disks if disk.strip()]
     return max(POWER_TIMEOUT_S, power_timeout_for(longest_wait(read_timeouts("localhost", named))))
 

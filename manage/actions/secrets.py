@@ -57,7 +57,10 @@ class Secret(Struct, frozen=True):
         return _failures(run_on(nodes, ["rm", "-f", "--", self.path], _TIMEOUT_S))
 
     def compare(self, nodes: Sequence[str]) -> dict[str, str]:
-        """Compare each other node's file with the local one. Return the problem by node, empty for a match."""
+        """Compare this secret's file on each other node with the local file.
+
+        Return an error message for each node, which is empty if the files match.
+        """
         self.read()
         with open(self.path, "rb") as file:
             ours = sha256(file.read()).hexdigest()

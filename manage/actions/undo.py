@@ -30,7 +30,10 @@ def undo_conflicts(current: bytes, before: bytes, after: bytes) -> list[MergeCon
 
 
 def conflicting_names(clash: MergeConflict) -> list[str]:
-    """Return the names of the conflicting group members or options, or else the name of the whole object."""
+    """Return the names of the group members or options that are involved in a merge conflict.
+
+    If none can be singled out, return the name of the whole object.
+    """
     was, theirs, yours = (_parts(each) for each in (clash.was, clash.theirs, clash.yours))
     found = [
         name for name in {**theirs, **was, **yours}
@@ -65,7 +68,10 @@ def with_current_secrets(document: bytes, current: bytes) -> bytes:
 
 
 def changed_secrets(before: bytes, after: bytes) -> list[str]:
-    """Return the objects whose secrets changed. Undoing such a change requires an unmasked document."""
+    """Return the configuration objects whose secret values differ between two CIBs.
+
+    Such a change can be undone only from a CIB in which the secrets are not masked.
+    """
     old, new = parse_xml(before), parse_xml(after)
     ours, theirs = _secrets(old), _secrets(new)
     changed = {key for key in {**ours, **theirs} if ours.get(key) != theirs.get(key)}

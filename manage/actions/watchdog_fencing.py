@@ -18,7 +18,10 @@ from stonith.device import is_same_node
 
 
 def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, WatchdogNow | None]:
-    """Return the watchdogs that the configuration uses for fencing, by node. None if a node does not report it."""
+    """Return the watchdog state of each member for which watchdog fencing is configured, keyed by node name.
+
+    The value is None for a node that does not report its state.
+    """
     options = cluster_options(document)
     if not (options.stonith_enabled and options.watchdog_timeout_ms):
         return {}

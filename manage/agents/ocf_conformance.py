@@ -120,7 +120,7 @@ def _check_misconfiguration(trial: _Trial) -> Iterator[TrialFinding]:
 
 
 class _Trial:
-    """The agent under test, with its parameters and metadata."""
+    """The agent under an OCF conformance test, with its parameters and metadata."""
 
     def __init__(self, agent: AgentName, file: str, parameters: dict[str, str]) -> None:
         self.agent = agent

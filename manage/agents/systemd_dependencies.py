@@ -78,7 +78,10 @@ class UnitDependencies:
         return sorted({*self._setting_values(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
 
     def detached_services(self, name: str) -> list[str]:
-        """Return the services that a no-op wrapper unit starts but does not stop. Other units have none."""
+        """Return the services that a wrapper unit, which runs nothing itself, starts but does not stop.
+
+        The result is empty for any other unit.
+        """
         unit = self.canonical_name(name)
         programs = self._setting_values(unit, "ExecStart")
         if not programs or any(program not in NO_OP_PROGRAMS for program in programs):

@@ -8,7 +8,10 @@ from msgspec import Struct
 
 
 class Remedy(Struct, frozen=True):
-    """One piece of advice. The shell prints `text`; the console uses the other fields and may offer a button."""
+    """A suggested fix for a problem.
+
+    The crm shell prints `text`. The web console uses the other fields and may offer a button.
+    """
 
     action: str
     """The command without its arguments, such as `crm resource manage`. Empty if no command applies."""
@@ -44,5 +47,8 @@ def advise(instruction: str, action: str = "", *arguments: str, on: str = "", ri
 
 
 def remedy(action: str, *arguments: str, text: str = "{}") -> Remedy:
-    """Return a clause for use inside a sentence, with the quoted command in place of {}. Findings use `advise`."""
+    """Return a suggested fix that is worded as part of a sentence: `text`, with the quoted command in place of `{}`.
+
+    For health findings, use `advise` instead.
+    """
     return Remedy(action, arguments, text.replace("{}", f"'{' '.join((action, *arguments))}'"))

@@ -67,7 +67,10 @@ def _default_timeout(section: Element) -> str:
 
 
 def apply_advised_timeouts(copy: WorkingCopy, name: str) -> None:
-    """Give a primitive's operations the advised timeouts, and add start and stop. Raises LanguageError."""
+    """Set a primitive's operation timeouts to those that its agent recommends, adding start and stop operations.
+
+    Raises LanguageError.
+    """
     element = _primitive(copy, name)
     advised = _advised_timeouts(element)
     if advised is None:

@@ -43,7 +43,10 @@ _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
 
 class AgentSource(Protocol):
-    """A source of metadata for agents that the executor can find but this process, with its environment, cannot."""
+    """A fallback source of agent metadata, for agents that the executor finds but this process does not.
+
+    The two processes can have different environments.
+    """
 
     def metadata(self, agent: str) -> bytes:
         """The agent's meta-data. Raises crmd.client.ClientError."""
@@ -64,7 +67,7 @@ def check_agents(copy: WorkingCopy, executor: AgentSource | None, *, whole: bool
 
 
 def changed_primitives(copy: WorkingCopy) -> list[Element]:
-    """Return the primitives that are new or changed, or whose template is."""
+    """Return the primitives that are new or changed, or that use a new or changed resource template."""
     before = {each.get("id"): to_line(each) for each in configuration_in(copy.base).iter("primitive", "template")}
     now = list(copy.root.iter("primitive", "template"))
     changed = {each.get("id", "") for each in now if before.get(each.get("id")) != to_line(each)}

@@ -48,7 +48,9 @@ def override_notices(holder: Element, tag: str, name: str, value: str) -> list[s
 
 
 def check_overridden(document: Document) -> Iterable[Report]:
-    """Warn about each value that another set of the same element always overrides."""
+    """Warn about each value that has no effect, because another attribute set of the same element always
+    overrides it.
+    """
     for section in (document.section(name) for name in ("crm_config", "rsc_defaults", "op_defaults", "resources")):
         for holder in descendants(section) if section is not None else ():
             for tag in SET_TAGS:

@@ -70,7 +70,10 @@ def comments_above(element: Element) -> list[Element]:
 
 
 def _inside(element: Element) -> list[Element]:
-    """Return the comments inside an element, excluding its members'. Leading comments belong to the element."""
+    """Return the XML comments inside an element, excluding those that belong to its member resources.
+
+    Comments before the first child belong to the element itself.
+    """
     found: list[Element] = []
     waiting: list[Element] = []
     is_first = True

@@ -26,7 +26,10 @@ class Conflict(Exception):
 
 
 def rebased(copy: WorkingCopy, current: Element) -> Document:
-    """Return the current CIB with the working copy's changes applied and journalled. Raises Conflict."""
+    """Return the current CIB with the working copy's changes applied and recorded in the document's change journal.
+
+    Raises Conflict.
+    """
     document, clashes = merged(copy, current)
     if clashes:
         raise Conflict([clash.name for clash in clashes])

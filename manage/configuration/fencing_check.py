@@ -73,7 +73,10 @@ def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
 
 
 def fencing_device_sets(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
-    """Return the sets of devices that the fencer would try for a node, assuming that each queried device knows it."""
+    """Return the combinations of fence devices that the fencer would try in order to fence a node.
+
+    A device that lists its targets at run time is assumed to list this node.
+    """
     try:
         ways = device_sets(devices_for(fencing, name), levels_for(name, fencing.levels))
     except UnreadableLevel:
@@ -168,7 +171,10 @@ def _is_used(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 
 def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: list[TopologyLevel] | None) -> bool:
-    """Return whether another device would fence the node before, or in the same level as, this kdump device."""
+    """Return whether a kdump fence device comes too late, because another device would fence the node first.
+
+    A device in the same fencing level also counts.
+    """
     if levels is None:
         return not single_devices(name, devices)[0].only_listens
     listening = {each.id for each in devices if each.only_listens}
@@ -181,7 +187,7 @@ def single_devices(name: str, devices: Iterable[Device]) -> list[Device]:
 
 
 def _has_capitals(device: Device) -> bool:
-    """Return whether a classic plugin's hostlist has upper-case node names. Text after a colon is ignored."""
+    """Return whether a legacy STONITH plugin's hostlist has upper-case node names. Text after a colon is ignored."""
     nodes = [each.partition(":")[0] for each in parse_host_list(device.parameters.get("hostlist", ""))]
     return not device.agent.startswith("fence_") and any(node != node.lower() for node in nodes)
 

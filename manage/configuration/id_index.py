@@ -14,7 +14,10 @@ _ID, _NAME, _NAMING, _PATTERN = "id", "name", "naming", "pattern"
 
 
 class NameIndex:
-    """An index by ID, name and reference that updates itself from the document's journal, also after an undo."""
+    """An index of configuration objects by ID, by name and by the objects that they refer to.
+
+    It keeps itself up to date from the document's change journal, even after an undo.
+    """
 
     def __init__(self, document: Tree) -> None:
         self._document = document

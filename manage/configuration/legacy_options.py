@@ -63,6 +63,6 @@ def _is_old(name: str, value: str) -> bool:
 
 
 def _name_as_usual(cib: Element, holder: Element, usual: str) -> None:
-    """Give an attribute set that the upgrade created the shell's default ID, if that ID is free."""
+    """Rename an attribute set that a schema upgrade created to the ID that `crm` would give it, if that ID is free."""
     if holder.get("id", "").startswith("_2TO3_") and find_by_id(cib, usual) is None:
         holder.set("id", usual)

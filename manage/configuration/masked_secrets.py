@@ -31,7 +31,10 @@ def unmask(element: Element, *known: Element) -> list[str]:
 
 
 def _value(root: Element, identifier: str, pair: Element) -> str | None:
-    """Return the value of the corresponding nvpair of the object `identifier` in another document, or None."""
+    """Look up the nvpair that corresponds to `pair` in the object `identifier` of another CIB, `root`.
+
+    Return its value, or None.
+    """
     element, around = find_by_id(root, identifier), parent_of(pair)
     if element is None or around is None:
         return None

@@ -75,7 +75,10 @@ def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[MergeCon
 
 
 def _merge_moved_resources(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:
-    """Carry one side's edits over to resources that the other side moved into a parent. Return their keys."""
+    """Merge the resources that one side of a merge edited while the other side moved them into a group or clone.
+
+    The edits are applied at the new position. Return the keys of these resources.
+    """
     found: set[Key] = set()
     for key, old in before.items():
         if key[1] not in RESOURCES:

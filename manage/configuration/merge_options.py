@@ -11,7 +11,8 @@ _SETS = ("instance_attributes", "meta_attributes", "utilization", "cluster_prope
 def merge(document: Tree, old: Element, new: Element) -> None:
     """Merge the node or option set `new` into `old`, overwriting values of the same name.
 
-    A set without a rule is merged into the first matching set. A set with a rule is replaced entirely.
+    An attribute set without a rule is merged into the first matching set of `old`. An attribute set with a rule is
+    replaced entirely.
     """
     for name, value in new.items():
         if name != "id":

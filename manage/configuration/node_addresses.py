@@ -20,7 +20,10 @@ _QUERY_S = 5.0
 
 
 def known_locally() -> dict[str, str]:
-    """Describe this node's permanent addresses, and the link addresses in its ha.cf and corosync.conf."""
+    """Map each node address that is known without querying the cluster to a description for messages.
+
+    These are this node's permanent IP addresses, and the cluster link addresses in its ha.cf and corosync.conf.
+    """
     if names_server():
         return {}  # this machine is only a client
     found = dict.fromkeys(link_addresses(), "a node's address on a cluster link")
@@ -30,7 +33,10 @@ def known_locally() -> dict[str, str]:
 
 
 def known_to_cluster(client: Client) -> dict[str, str]:
-    """Describe the link addresses of all nodes, and the permanent addresses of each member that can be queried."""
+    """Map each IP address that belongs to a cluster node to a description for messages.
+
+    These are the cluster link addresses of all nodes, and the permanent addresses of each member that can be queried.
+    """
     found = known_locally()
     try:
         status = client.messaging()

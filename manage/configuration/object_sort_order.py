@@ -41,7 +41,10 @@ def _members_first(element: Element, chosen: frozenset[Element]) -> list[Element
 
 
 def _section_rank(element: Element) -> int:
-    """Return the sort position of an element's section, so that different types in a section keep their order."""
+    """Return the sort position of the CIB section that contains an element.
+
+    Sorting by section rather than by object type keeps the order of the objects within a section.
+    """
     while (parent := parent_of(element)) is not None and tag_of(element) not in _SECTIONS:
         element = parent
     return _SECTIONS.index(tag_of(element)) if tag_of(element) in _SECTIONS else len(_SECTIONS)

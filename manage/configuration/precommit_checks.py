@@ -18,9 +18,9 @@ from manage.configuration.working_copy import WorkingCopy
 
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
-    """Return the errors and warnings for a working copy, plus `agents`, the reports from `resources_check`.
+    """Return the errors and warnings for a working copy, followed by the results of the resource checks in `agents`.
 
-    With `since_base`, errors that predate the changes become warnings, and older warnings are omitted.
+    With `since_base`, errors that predate the changes become warnings, and warnings that predate them are omitted.
     """
     # The working copy is not a file, so line numbers would be meaningless.
     reports = [report.at(0, report.column) for report in _reports(copy.cib)] + (agents or [])

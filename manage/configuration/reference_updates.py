@@ -29,7 +29,9 @@ from manage.configuration.sections import RESOURCES, configuration_in, kind_of, 
 
 
 class FullScope:
-    """A scope for reference updates that covers the whole configuration."""
+    """Selects the whole configuration for `ReferenceUpdater`, which updates constraints when resources change
+    parent.
+    """
 
     def __init__(self, document: Tree) -> None:
         self._document = document
@@ -45,17 +47,22 @@ class FullScope:
 
 
 class ObjectScope:
-    """A scope for reference updates that covers only the objects related to one new object.
+    """Limits the update of constraints and tags to those that one newly added object can affect.
 
-    It keeps the cost per line constant when a long configuration is entered.
+    This keeps the cost per line constant when a long configuration is entered.
     """
 
     def __init__(self, index: NameIndex, name: str, members: tuple[str, ...]) -> None:
-        """`members` lists the resources that the new object `name` contains."""
+        """Create the scope of the reference updates for the new object `name`, which contains the resources in
+        `members`.
+        """
         self._index, self._name, self._members = index, name, members
 
     def nesting(self) -> Nesting:
-        """Return the hierarchy around the new object, its members, and the resources that it or its tags refer to."""
+        """Return the part of the resource hierarchy that is relevant to the new object.
+
+        It covers the object, its members, and the resources that the object refers to directly or through tags.
+        """
         own = self._index.objects(self._name)
         named = [reference.name for each in (*own, *self._tags_named_by(own)) for reference in references_of(each)]
         found = (each for name in (self._name, *self._members, *named) for each in self._index.objects(name))
@@ -75,7 +82,10 @@ class ObjectScope:
         return sorted(in_order(list(dict.fromkeys(found))), key=lambda each: each.tag == "tag")
 
     def may_need_update(self, names: Iterable[str]) -> bool:
-        """Return whether adding the object, which refers to `names`, could require any update. It rarely does."""
+        """Return whether adding the new object could require any reference to a resource to be updated, which is rare.
+
+        `names` lists the IDs that the object refers to.
+        """
         index = self._index
         if index.is_referenced(self._name):
             return True
@@ -151,7 +161,9 @@ class ReferenceUpdater:
         return (element.get("id", ""), name) in self._named
 
     def _successors(self, primitives: list[str]) -> list[str]:
-        """Return the outermost resources that together consist of exactly these primitives."""
+        """Return the given primitives, replacing them by their outermost group or clone where that contains
+        no others.
+        """
         after, all_of_them = self._after, set(primitives)
         wholes = (
             next(each for each in (*after.containers(name), name) if all_of_them.issuperset(after.primitives(each)))
@@ -224,8 +236,10 @@ class ReferenceUpdater:
                     self._notices.append(f"{_title(element)} still refers to tag {tag} and no longer applies to {name}")
 
     def _join(self, name: str) -> None:
-        """For a resource that joined a group, remove constraints that the group implies or that it inherited
-        earlier.
+        """Remove the constraints that became redundant when the resource `name` joined a group.
+
+        These are the constraints that the group implies, and the copies of the group's constraints that the resource
+        got when it left earlier.
         """
         after = self._after
         group = next((each for each in after.containers(name) if after[each].tag == "group"), "")
@@ -247,7 +261,9 @@ class ReferenceUpdater:
         return any(made is not None and _comparison_key(made) == _comparison_key(element) for made in copies)
 
     def _among_members(self, constraint: Element, whole: str) -> None:
-        """Remove a constraint between members of one resource if it is redundant, and otherwise warn about it."""
+        """Remove a constraint between members of the same parent resource if it is redundant, and otherwise warn about
+        it.
+        """
         if self._is_implied(constraint):
             self._document.remove(constraint)
             self._notices.append(f"{_title(constraint)} removed: {whole} already implies it")
@@ -301,9 +317,10 @@ class ReferenceUpdater:
                 self._document.insert(element, clone(part))
 
     def _is_newly_hidden(self, element: Element, name: str, used: set[str]) -> bool:
-        """Return whether this change made a reference point to a resource inside a clone.
+        """Return whether this change made a constraint or tag refer to a resource inside a clone.
 
-        `used` holds the names that constraints refer to. Other tags serve only commands and may refer to any resource.
+        `used` holds the names that constraints refer to. A tag that no constraint uses serves only commands, and so may
+        refer to any resource.
         """
         if self._after.constraint_target(name) == name:
             return False
@@ -366,7 +383,10 @@ def _copy_for(element: Element, container: str, name: str) -> Element:
 
 
 def _inherited(element: Element, container: str, name: str) -> Element | None:
-    """Return a copy of a parent's constraint for a former member, or None unless the parent is the dependent side."""
+    """Copy a group's or clone's constraint so that it applies to the former member `name`.
+
+    Return None unless the group or clone is the dependent resource in the constraint.
+    """
     own = next(each for each in references_of(element) if each.name == container)
     if own.mark not in ("", "start", "Started") or any(each.name == name for each in references_of(element)):
         return None
@@ -387,7 +407,7 @@ def _inherited(element: Element, container: str, name: str) -> Element | None:
 
 
 def _with_clones(element: Element, nesting: Nesting, hidden: set[str]) -> Element | None:
-    """Return a copy of a constraint or tag that refers to the clones of the `hidden` resources.
+    """Return a copy of a constraint or tag in which each resource in `hidden` is replaced by its enclosing clone.
 
     Return None if the result would relate a clone to itself.
     """

@@ -50,7 +50,11 @@ class Reference(Struct, frozen=True):
         return next((value for each in _MARKS.get(self.attribute, ()) if (value := holder.get(each))), "")
 
     def replace_with(self, document: Tree, names: list[str]) -> None:
-        """Replace the reference with `names`, which must be one name except in a set or tag. Remove an emptied set."""
+        """Make the reference point to `names` instead.
+
+        Only an entry of a resource set or tag can be replaced by several names or by none. A resource set that becomes
+        empty is removed.
+        """
         if len(names) == 1:
             document.set_attribute(self.element, self.attribute, names[0])
             return
@@ -156,7 +160,10 @@ def _drop_from(document: Tree, element: Element, identifier: str) -> bool:
 
 
 def simplify(document: Tree, element: Element) -> bool:
-    """Convert a set constraint with two remaining members to the simple form. Return True if too few remain."""
+    """Rewrite a constraint whose resource sets have only two resources left as a plain two-resource constraint.
+
+    Return True if too few resources remain for the constraint to have a meaning.
+    """
     sets = [child for child in children(element) if child.tag == "resource_set"]
     members = [child for content in sets for child in children(content)]
     if element.tag in CONSTRAINTS and OBJECTS[tag_of(element)].least == 1:

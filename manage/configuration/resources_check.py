@@ -22,7 +22,11 @@ else:
 
 
 def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool) -> list[Report]:
-    """Check all resources if `whole` is set, and otherwise the changed ones. No backend means a file."""
+    """Check the resource definitions and return the problems found.
+
+    Only changed resources are checked unless `whole` is set. If `backend` is None, the configuration is treated as a
+    CIB file.
+    """
     if backend is None or not backend.live:
         return check_for_file(copy, whole=whole)
     client = backend.client()

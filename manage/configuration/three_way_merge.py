@@ -23,9 +23,11 @@ MergeSide = Literal["", "theirs", "yours"]
 def merge_three_way(
     old: Element | None, theirs: Element | None, yours: Element | None, around: str = "", winner: MergeSide = ""
 ) -> Element | None:
-    """Merge two changed versions of `old`. None represents an absent element, and `around` is the parent's tag.
+    """Merge two independently changed versions of the XML element `old`.
 
-    On a conflict, `winner` supplies the smallest conflicting part. Raises `ConflictingEdits` if no winner is given.
+    None represents an absent element, and `around` is the parent's tag. A conflict is resolved by taking only the
+    smallest conflicting part from the side `winner`. Raises `ConflictingEdits` if there is a conflict and no winner is
+    given.
     """
     try:
         return _merge(old, theirs, yours, around, winner)
@@ -104,7 +106,10 @@ def _merge_children(woven: Element, old: Element, theirs: Element, yours: Elemen
 
 
 def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner: MergeSide) -> list[Key]:
-    """Merge the order of the children. Group order is start order, so changes on both sides conflict."""
+    """Return the order of an element's children after a three-way merge.
+
+    In a group, the order is the start order, so it is a conflict if both sides changed it.
+    """
     if theirs == old:
         return yours
     if yours != old and tag in _MEMBERS_IN_ORDER and not winner:

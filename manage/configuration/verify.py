@@ -116,7 +116,10 @@ def _is_scattered(resource: Element) -> bool:
 
 
 def _check_pattern(constraint: Element, nesting: Nesting) -> Iterator[Report]:
-    """Warn if a pattern matches only nested resources. A pattern with no match may be meant for future resources."""
+    """Warn if a constraint's `rsc-pattern` matches only resources inside groups or clones.
+
+    A pattern that matches nothing gets no warning, because it may be meant for future resources.
+    """
     found = [name for name in nesting if matches(constraint, name)]
     if found and all(nesting.containers(name) for name in found):
         outermost = nesting.outermost(found[0])

@@ -18,9 +18,9 @@ _ADDRESS_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 
 
 def check_addresses(copy: WorkingCopy, node_addresses: Callable[[], Mapping[str, str]]) -> list[Report]:
-    """Return an error for each newly configured virtual IP that a node owns.
+    """Return an error for each newly configured virtual IP that is already one of a node's own addresses.
 
-    `node_addresses` returns a description for each address of a node. It is called only if a virtual IP is new.
+    The callback `node_addresses` maps those addresses to descriptions. It is called only if a virtual IP is new.
     """
     known = virtual_ips(copy.base)
     new = {ip: resource for ip, resource in virtual_ips(copy.cib).items() if ip not in known}

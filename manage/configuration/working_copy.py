@@ -356,7 +356,9 @@ class WorkingCopy:
         return element
 
     def _context_without(self, previous: Element | None) -> Context:
-        """Return a build context in which the IDs of the replaced object `previous` are free."""
+        """Return a context for building an object's XML that may reuse the IDs of `previous`, the object being
+        replaced.
+        """
         open_references = None if self.loading is None else self.loading.open_references
         return Context(self.root, partial(self.index.is_used, without=previous), open_references)
 
@@ -578,7 +580,7 @@ def _replace_object(document: Document, previous: Element, element: Element) -> 
 
 
 def _check_rules(previous: Element | None, element: Element) -> None:
-    """Reject adding a rule to an existing set, which would make the set's other values conditional."""
+    """Reject adding a rule to an existing attribute set, because the values already in it would become conditional."""
     if previous is None or not has_rule(element):
         return
     raise LanguageError(

@@ -129,7 +129,7 @@ class Loss(Struct, frozen=True):
 class Forecast(Struct, frozen=True):
     """The predictions for all failure scenarios, worst first.
 
-    Problems with single failures precede those with pairs.
+    Problems caused by a single failure come before those caused by two nodes failing together.
     """
 
     state: str
@@ -179,7 +179,11 @@ class Forecaster:
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
-        """Predict all failure scenarios. If `pairs` is None, include pairs of nodes only for a small cluster."""
+        """Predict all failure scenarios.
+
+        `pairs` selects whether to include two nodes failing together. If it is None, those scenarios are included only
+        for a small cluster.
+        """
         left_out = list(self._limitations())
         losses = [self.predict_node_loss(name) for name in self.nodes]
         if pairs or (pairs is None and len(self.nodes) <= PAIRS_UP_TO):
@@ -320,8 +324,9 @@ class Forecaster:
                 )
 
     def _service_outcomes(self, lost: Collection[str], ending: SimulationResult) -> tuple[list[Fate], list[Fate]]:
-        """Return the outcomes of the interrupted services, and of the clones that stay available with changed
-        instances.
+        """Return the predicted outcome for each service that the loss of the `lost` nodes interrupts.
+
+        Clones that stay available are included if their instances change.
         """
         deeds: dict[str, list[SimulatedOperation]] = {}
         for deed in ending.deeds:
@@ -380,7 +385,10 @@ class Forecaster:
         return replace(found, replica=detail, is_in_step=sync.has_all_data, sync=sync)
 
     def _sync_of(self, resource: str, node: str, ending: SimulationResult) -> tuple[Sync, str]:
-        """Return an instance's state and evidence. A bundle replica that moves keeps its name but not its data."""
+        """Return a promotable instance's replication state after a simulated failover, with an explanation.
+
+        The state of a newly started instance is unknown: a bundle replica that moves keeps its name but not its data.
+        """
         replica = self._replica_on.get((resource, node))
         is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.deeds)
         if replica is None or is_new:
@@ -449,7 +457,10 @@ class Forecaster:
     # fencing devices, links and the arbiter
 
     def _unfenceable(self, lost: Collection[str]) -> list[str]:
-        """Return the nodes that the survivors cannot fence. Not every quorate partition can rely on watchdogs."""
+        """Return the nodes that could not be fenced after the `lost` nodes fail.
+
+        A partition that has quorum can still be too small to rely on watchdog fencing.
+        """
         left = [name for name in self._members if name not in lost]
         needed = len(self._voters) + (not self._votes.device_arbitrates)
         if not self._fences or 2 * len(left) >= needed or not self._has_quorum(left):
@@ -645,14 +656,19 @@ def _downtime_ms(
 
 
 def _untouched(part: ServicePart, ending: SimulationResult, deeds: Iterable[SimulatedOperation]) -> set[str]:
-    """Return the nodes that serve a part without interruption."""
+    """Return the nodes on which one primitive of a service stays in its required role throughout a simulated
+    failover.
+    """
     ends = ("stop", "migrate_to", "demote") if part.promoted else ("stop", "migrate_to")
     left = {deed.node for deed in deeds if deed.task in ends}
     return set(part.nodes).difference(left, ending.gone, ending.fenced)
 
 
 def _why_down(part: ServicePart, ending: SimulationResult) -> tuple[str, list[Remedy]]:
-    """Return why a part of a service stays down, and the advice. Omit reasons that only concern the failed nodes."""
+    """Return why a primitive of a service stays down after a simulated failure, and advice on how to fix that.
+
+    Reasons that only concern the failed nodes are omitted.
+    """
     for cluster in reversed(ending.decisions):
         try:
             views = explain(cluster, part.name).parts

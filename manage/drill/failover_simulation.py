@@ -62,7 +62,7 @@ class Placement(Struct):
         return (self.promoted if promoted else self.active).get(name, frozenset())
 
     def nodes_of_part(self, part: ServicePart) -> frozenset[str]:
-        """Return the nodes that serve a part of a service."""
+        """Return the nodes on which a primitive of a service runs in the role that the service needs."""
         return frozenset().union(*(self.nodes_of(name, promoted=part.promoted) for name in part.primitives))
 
     def apply(self, deed: SimulatedOperation) -> None:
@@ -177,9 +177,9 @@ class FailoverSimulation:
         return frozenset(found) if len(found) == len(set(lost)) else self._with_guests(found)
 
     def _unconnectable(self, state: ClusterState, connections: list[str]) -> ClusterState:
-        """Ban remote connections from all members, as if every member had failed to connect.
+        """Ban remote node connections from all members, as if every member had already failed to connect.
 
-        This saves one scheduler run per member.
+        Simulating those failures would take one scheduler run per member.
         """
         bans = (
             LocationDefinition(f"lost-{name}-{node.name}", name, None, node.name, "-INFINITY", None, None, None, ())
@@ -263,9 +263,10 @@ def _failed(history: ResourceHistory, now: int) -> ResourceHistory:
 def _timed(
     graph: Graph, duration: Duration, clock: int, is_in_vain: Callable[[Action], bool], jobs_max: int
 ) -> Iterator[tuple[Synapse, int, int]]:
-    """Yield (synapse, start, end) for every action that can run, in dependency order.
+    """Yield each runnable action (synapse) of a transition graph with its simulated start and end time.
 
-    Concurrency is limited by `batch-limit` in the cluster and by `jobs_max` on each node.
+    The actions come in dependency order. Concurrency is limited by `batch-limit` in the cluster and by `jobs_max` on
+    each node.
     """
     waiting: dict[int, list[int]] = {}
     lacking = [len(set(synapse.inputs)) for synapse in graph.synapses]

@@ -58,7 +58,10 @@ class Evidence(Struct, frozen=True):
 
 
 def gather(backend: Backend, *, replication: bool = True) -> Evidence:
-    """Collect the members' recorded observations, without contacting any fencing device. Skip failed queries."""
+    """Collect the observations that the members have recorded, as input for failover predictions.
+
+    No fencing device is contacted, and failed queries are skipped.
+    """
     if not backend.live:
         return Evidence()
     client = backend.client()
@@ -77,7 +80,9 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
 
 
 def with_readings(evidence: Evidence, document: Document) -> Evidence:
-    """Query the replicated databases of the running cluster, and add their answers."""
+    """Query the replicated databases of the running cluster, and return `evidence` with their replication
+    state added.
+    """
     try:
         return replace(evidence, readings=query_instances(document))
     except CibError:  # the forecast reports an unusable configuration
@@ -96,7 +101,9 @@ def _ask(member: str) -> Iterator[Starts | FencingChecked]:
 
 
 def with_ha_cf(evidence: Evidence) -> Evidence:
-    """Add the settings from the local ha.cf, and from corosync.conf if the cluster uses Corosync."""
+    """Return `evidence` with the settings from the local ha.cf added, and those from corosync.conf if
+    Corosync is used.
+    """
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
     if config is None:
         return evidence

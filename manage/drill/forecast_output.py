@@ -31,7 +31,7 @@ def cells(loss: Loss, now: int) -> tuple[str, ...]:
 
 
 def alarming_columns(loss: Loss) -> list[str]:
-    """Return the headings of the cells that deserve emphasis."""
+    """Return the headings of the columns to highlight as problems in a failure scenario's table row."""
     arrivals = [each for fate in loss.fates for each in fate.arrivals]
     alarms = {
         "started there": any(not each.last_at for each in arrivals),
@@ -107,7 +107,7 @@ def columns(rows: Sequence[Sequence[str]]) -> list[str]:
 
 
 def places(nodes: Sequence[str], hosts: Mapping[str, str]) -> list[str]:
-    """Return the names of nodes, each replica of a bundle with its host."""
+    """Format node names for display. A bundle replica is shown together with the node that hosts it."""
     return [f"{name} on {hosts[name]}" if hosts.get(name) else name for name in nodes]
 
 

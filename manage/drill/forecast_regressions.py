@@ -83,7 +83,9 @@ def archived_versions(directory: Path) -> list[ArchivedVersion]:
 
 
 class NightlyDrill:
-    """The nightly drill of one CIB."""
+    """The nightly drill, which simulates failures on a CIB and detects outcomes that are worse than in the
+    last drill.
+    """
 
     def __init__(self, document: Document, evidence: Evidence, now: int) -> None:
         """Predict all failure scenarios. Raises Failure."""
@@ -96,9 +98,10 @@ class NightlyDrill:
         """The cached results of the regressed scenarios under each earlier configuration version."""
 
     def compared(self, before: Drilled | None, node: str, kept: Sequence[ArchivedVersion]) -> Drilled:
-        """Compare with the previous drill, and return the record that `node` stores and alerts on.
+        """Compare the predictions with those of the previous drill, `before`, and return the result of this drill.
 
-        `kept` lists the archived configurations, oldest first.
+        The node `node` stores the result and sends alerts about regressions. `kept` lists the archived configurations,
+        oldest first.
         """
         earlier = {key_of(each): each for each in before.answers} if before is not None else {}
         answers = {
@@ -167,7 +170,9 @@ class NightlyDrill:
 
 
 def _carry_over_regression(now: DrillAnswer, before: DrillAnswer | None) -> DrillAnswer:
-    """Copy the time and cause of an earlier regression to a result whose level has not changed."""
+    """If a failure scenario's severity is unchanged since the previous drill, keep the record of when and why it
+    worsened.
+    """
     if before is None or now.level == WELL or now.level != before.level:
         return now
     return replace(now, worse_at=before.worse_at, how=before.how, cause=before.cause)

@@ -41,9 +41,9 @@ class Votes(Struct, frozen=True):
     """See `Timeouts.device_arbitrates`."""
 
     def has_quorum(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
-        """Return whether the `left` nodes have quorum if all other `members` fail at once.
+        """Return whether the surviving nodes, `left`, have quorum if all other `members` fail at once.
 
-        `voters` also includes the offline nodes.
+        `voters` lists all nodes that count towards quorum, including offline ones.
         """
         has = self.total(left) + self.device
         expected = self.total(members) if self.shrinks else self.expected or self.total(voters) + self.device
@@ -52,7 +52,10 @@ class Votes(Struct, frozen=True):
         return is_quorate(has, expected, two_node=two_node, wins_tie=wins_tie)
 
     def without_device(self, voters: Collection[str]) -> Votes:
-        """Return the rules for a failed quorum device, whose votes Corosync still expects."""
+        """Return the quorum rules that apply when the quorum device has failed.
+
+        Corosync still includes the device in its expected votes.
+        """
         return replace(self, device=0, expected=self.expected or self.total(voters) + self.device)
 
     def total(self, nodes: Collection[str]) -> int:
@@ -61,7 +64,10 @@ class Votes(Struct, frozen=True):
 
 
 def corosync_votes(conf: Section, node_ids: Sequence[tuple[str, int]]) -> Votes:
-    """Return the votes of a corosync.conf, under the node names of the running cluster. Raises BadConf."""
+    """Return the quorum rules and votes that corosync.conf defines, using the running cluster's node names.
+
+    Raises BadConf.
+    """
     names = {number: name for name, number in node_ids}
     quorum = read_quorum(conf)
     return Votes(

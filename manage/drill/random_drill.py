@@ -36,7 +36,7 @@ class FindingGroup(Struct):
 
 
 class Tally(Struct):
-    """The aggregated results of all seeds that have been simulated so far."""
+    """The aggregated results of all simulation runs so far. Each run has its own random seed."""
 
     first_seed: int
     played: tuple[str, ...] = ()
@@ -71,7 +71,10 @@ class Tally(Struct):
 
 
 def _length(finding: Finding) -> tuple[int, int]:
-    """Return a sort key that prefers examples with few faults. An example without any fault is less informative."""
+    """Return a sort key for choosing the simulation run that best illustrates a finding.
+
+    Runs with few injected faults come first, except that a run without any fault is less informative.
+    """
     return sum(each.is_fault for each in finding.chain) or len(KINDS), len(finding.chain)
 
 

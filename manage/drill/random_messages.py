@@ -20,8 +20,10 @@ KINDS: tuple[Kind, ...] = (
 
 
 class Request(Struct, frozen=True):
-    """A request to simulate consecutive seeds, starting at `seed`, for `hours` of simulated time (at least
-    one seed).
+    """A request for simulation runs with consecutive random seeds from `seed`, until `hours` of time have been
+    simulated.
+
+    At least one run is made.
     """
 
     cib: bytes
@@ -76,7 +78,7 @@ class Finding(Struct, frozen=True):
 
 
 class Played(Struct, frozen=True, tag=True):
-    """The result of simulating one seed."""
+    """The result of one simulation run, which is determined by its random seed."""
 
     seed: int
     lasted_ms: int

@@ -43,7 +43,7 @@ def add_capacity(node: str, kind: str) -> Remedy:
 
 
 def try_failover(nodes: Sequence[str]) -> Remedy:
-    """Return advice for a failover that has never taken place."""
+    """Return advice to test a failover that has never taken place in this cluster."""
     if not nodes:
         return advise("Test the failover in a maintenance window")
     risk = f"This interrupts the services on {', '.join(nodes)}."

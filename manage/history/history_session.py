@@ -68,7 +68,7 @@ class HistoryBrowser(Struct):
 
     @property
     def chosen(self) -> list[NodeLogs]:
-        """The files of the selected nodes."""
+        """The locations of the logs, scheduler inputs and CIB of the selected nodes."""
         return [node for node in self.source.nodes if not self.nodes or node.name in self.nodes]
 
     def choose_nodes(self, names: list[str]) -> None:
@@ -99,7 +99,10 @@ class HistoryBrowser(Struct):
             raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
 
     def inputs(self, *, all_times: bool = False) -> list[SavedInput]:
-        """Return the scheduler inputs of the selected period, or of `all_times`, oldest first. Raises Failure."""
+        """Return the saved scheduler inputs of the selected period, oldest first.
+
+        With `all_times`, ignore the period. Raises Failure.
+        """
         since, until = (0, time.time() + LIVE_FRAME_S) if all_times else self.frame
         try:
             found = [kept for node in self.chosen for kept in saved_inputs(node.inputs, node.name, since, until)]

@@ -26,7 +26,9 @@ _PACEMAKER_RESULT = re.compile(r"Result of \S+ operation for (?P<resource>\S+) o
 
 
 def with_legacy_fields(event: str, text: str, fields: Fields) -> Fields:
-    """Return `fields`, plus the fields that an earlier release only wrote into the sentence."""
+    """Return a log entry's structured `fields`, adding values that earlier releases wrote only into the
+    message text.
+    """
     if not event:
         return _groups(_PACEMAKER_RESULT, text)
     rule = _RULES.get("result" if event.startswith("result.") else event)

@@ -141,9 +141,9 @@ def _directories(directory: Path) -> Iterator[Path]:
 
 
 def _is_node(directory: Path) -> bool:
-    """Return whether a directory belongs to a node.
+    """Return whether a directory in a cluster report holds one node's files.
 
-    A log alone is not proof, since crmsh puts one at the top level too.
+    A log file alone is not proof, since crmsh also puts one at the top level of a report.
     """
     if (directory / INPUTS).is_dir():
         return True

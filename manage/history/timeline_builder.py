@@ -48,7 +48,7 @@ class TimelineBuilder:
             self._others.append(found)
 
     def update_transitions(self, entry: LogEntry) -> None:
-        """Apply a log entry to a known transition. Ignore entries that belong to none."""
+        """Record a log entry in the already known transition that it belongs to. Other entries are ignored."""
         if entry.event in FAILURES:
             any(each.orders.record_failure(entry) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
         run = self._runs.get(entry.fields.get("transition", ""))
@@ -109,7 +109,9 @@ def _timeline_event(entry: LogEntry) -> Happening | None:
 
 
 def _plain(kind: Kind, level: str = "") -> EventRule:
-    """Return a rule that quotes the log message in the timeline."""
+    """Return a function that converts a log entry to a timeline event of the given kind, using its message as
+    the text.
+    """
     return partial(_as_written, kind, level)
 
 
@@ -161,7 +163,9 @@ def _changed(entry: LogEntry) -> Happening | None:
 
 
 def _cib_changes(entry: LogEntry) -> str:
-    """Describe the `changes` field, whose items have the form `delete:primitive:web`."""
+    """Describe the configuration changes in a log entry's `changes` field, whose items look like
+    `delete:primitive:web`.
+    """
     items = (change.split(":", 2) for change in _names(entry, "changes"))
     text = ", ".join(" ".join((_DONE.get(operation, operation), *element)).rstrip() for operation, *element in items)
     return f"{text}, and {more} more" if (more := entry.number("more")) else text

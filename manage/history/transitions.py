@@ -67,9 +67,10 @@ class PastTransition(Struct, frozen=True):
         return f"{human_duration(self.run.over - self.run.began)}, {self.run.result}"
 
     def describe(self, plans: str) -> str:
-        """Return `plans` if the transition completed.
+        """Return a one-line description of the transition, given the text `plans` that lists its planned actions.
 
-        Otherwise list the failures first and mark `plans` as only planned.
+        If the transition completed, that text is returned unchanged. Otherwise any failures come first, followed by
+        `the plan was: ...`.
         """
         failures = self.run.orders.failures if self.run is not None else []
         if not failures and (self.run is None or not self.run.undone):

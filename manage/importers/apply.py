@@ -19,7 +19,10 @@ _ASK_S = _PUT_S = 60
 
 
 def apply_proposal(copy: WorkingCopy, proposal: Proposal) -> None:
-    """Add a proposal's objects atomically, without replacing existing ones. Raises Failure or LanguageError."""
+    """Add the configuration objects of an import to the working copy atomically, without replacing existing ones.
+
+    Raises Failure or LanguageError.
+    """
     entries = parse_text("\n".join(proposal.lines), "the generated configuration")
     things = [entry.thing for entry in entries]
     taken = [

@@ -13,7 +13,10 @@ class ProposalBuilder:
     def __init__(
         self, to_id: Callable[[str], str], reserved_ids: Iterable[str], local_nodes: Iterable[str] = ()
     ) -> None:
-        """`to_id` turns a name into a valid ID. `local_nodes` are the cluster's names for this machine."""
+        """Create a builder for an empty import proposal.
+
+        `to_id` turns a name into a valid ID. `local_nodes` are the cluster's names for this machine.
+        """
         self.lines: list[str] = []
         self.remarks: list[PreviewNote] = []
         self._to_id = to_id
@@ -44,11 +47,14 @@ class ProposalBuilder:
         self._local_tests.setdefault(test, otherwise)
 
     def file(self, path: str, text: str, mode: int) -> None:
-        """Add a file. It is identical on all nodes, so that one node's backup can restore any other node."""
+        """Add a file for the import to install on all nodes.
+
+        It is identical everywhere, so that one node's backup can restore any other node.
+        """
         self._files.append(NodeFile(path, text, mode))
 
     def new_id(self, *words: str, may_be_taken: bool = False) -> str:
-        """Allocate and return the ID that `free_id` chooses."""
+        """Choose an unused configuration ID with `free_id`, mark it as used, and return it."""
         identifier = self.free_id(*words, may_be_taken=may_be_taken)
         self._allocated_ids.add(identifier)
         return identifier
@@ -56,7 +62,8 @@ class ProposalBuilder:
     def free_id(self, *words: str, may_be_taken: bool = False) -> str:
         """Return an unused ID made of `words`, with a numeric suffix if necessary.
 
-        With `may_be_taken`, the result may be a reserved ID. The conflict then reveals a repeated import.
+        With `may_be_taken`, the reserved IDs are not avoided, so that importing the same file twice is detected as an
+        ID conflict.
         """
         stem = self._to_id("-".join(words))
         while True:

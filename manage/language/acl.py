@@ -44,10 +44,9 @@ class InvalidPermission(ValueError):
 
 
 def permission_from_words(access: str, words: list[str], description: str, identifier: str) -> list[Permission]:
-    """Parse the permissions of one `xml_reading`, `quoting_and_highlighting` or `deny` clause. Raises
-    `InvalidPermission`.
+    """Parse the ACL permissions of one `read`, `write` or `deny` clause. Raises `InvalidPermission`.
 
-    An attribute applies to the preceding type.
+    An `attribute:` word applies to the object type that precedes it.
     """
     made: list[Permission] = []
     waiting: tuple[int, str] | None = None
@@ -106,7 +105,7 @@ def _pattern(template: str) -> str:
 
 @cache
 def _readers() -> list[tuple[str, re.Pattern[str]]]:
-    """Return the patterns that recognise each shortcut's XPath.
+    """Return the patterns that recognise the XPath of each ACL shortcut in crm syntax.
 
     They are compiled lazily, since few clusters use ACLs.
     """
@@ -117,7 +116,7 @@ def _readers() -> list[tuple[str, re.Pattern[str]]]:
 
 
 def shortcut_of(xpath: str) -> str | None:
-    """Return the shortcut for an XPath, or None if there is none."""
+    """Return the crm shortcut notation for an ACL permission's XPath, or None if there is none."""
     for name, pattern in _readers():
         if match := pattern.match(xpath):
             arguments = [group for group in match.groups() if group is not None]

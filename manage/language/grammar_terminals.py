@@ -106,7 +106,11 @@ def _span(word: str, following: str) -> bool:
 
 
 def _set_id(word: str, following: str) -> bool:
-    """Match a set ID. As in crmsh, common IDs may omit the colon; other bare words may be misspelt options."""
+    """Return whether a word is the ID of an attribute set, which is normally written as `ID:`.
+
+    As in crmsh, IDs with a usual ending such as `-options` may omit the colon. Other words without a colon are not
+    accepted, because they may be misspelt options.
+    """
     is_usual = _plain(word, following) and word.endswith(("-options", "_options", "-defaults"))
     return _colon(word, following) or (is_usual and (_is_pair(following) or following.lower() == "rule"))
 

@@ -27,10 +27,11 @@ def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
 
 
 def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
-    """Return why a pair is invalid after `before` in a `keyword` set, or an empty string.
+    """Return why a name/value pair is invalid in a `keyword` clause such as `params`, or an empty string if it is
+    valid.
 
-    A bare name is allowed as an agent flag such as `verbose`. It is rejected after another bare name or after `NAME=`,
-    where it is probably a comment or a value with a stray space.
+    `before` is the preceding pair. A name without a value is allowed, for agent flags such as `verbose`. It is rejected
+    after another such name or after `NAME=`, where it is probably a comment or a value with a stray space.
     """
     if pair.reference:
         return ""
@@ -47,7 +48,10 @@ def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
 
 
 def _can_lack_value(keyword: str, name: str) -> bool:
-    """Return whether a name may appear without a value: any parameter, or a known option, as found in existing CIBs."""
+    """Return whether a name may appear without a value in a `keyword` clause.
+
+    This is allowed for any agent parameter, and for known options because existing CIBs contain them in that form.
+    """
     if keyword == "property":
         return name in OPTION_BY_NAME
     return keyword == "params" or (keyword in ("meta", "rsc_defaults") and name in META_BY_NAME)

@@ -95,7 +95,10 @@ def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -
 
 
 def _reject_placeholder(words: list[Word], keyword: str, line: str) -> None:
-    """Report a placeholder such as `<instance number>` as the error, instead of the word that follows it."""
+    """Raise a syntax error at an unreplaced placeholder such as `<instance number>`, if the line has one.
+
+    The parser would otherwise blame the word that follows it.
+    """
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
             message = f"'{word.text}' starts a placeholder: replace it with a real value"

@@ -246,7 +246,10 @@ class FencingLevel(Struct, frozen=True):
 
 
 def series_of(target_kind: str, target: str) -> str:
-    """Return the key under which fencing levels are numbered. All values of one node attribute share a sequence."""
+    """Return a key that is equal for fencing levels that are numbered in one sequence.
+
+    Levels that target the same node attribute share a sequence, whatever the attribute's value.
+    """
     return target.partition("=")[0] if target_kind == "attr" else target
 
 

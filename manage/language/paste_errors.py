@@ -8,7 +8,10 @@ _OTHER_QUOTES = re.compile("^[\u2018-\u201f\u00ab\u00bb\u2033]|[\u201c-\u201f\u0
 
 
 def line_start_hint(word: str) -> str:
-    """Return an error suffix if a line starts with a prompt or a foreign comment marker, otherwise an empty string."""
+    """Return a hint to append to a syntax error if a pasted line starts with a prompt or a comment marker such as `//`.
+
+    Otherwise return an empty string.
+    """
     if starts_foreign_comment(word):
         return ": a comment must start with #"
     if _PROMPT.fullmatch(word):

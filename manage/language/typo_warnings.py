@@ -77,7 +77,10 @@ def _check_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> 
 
 
 def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
-    """Warn about operation names that resemble standard ones. Other names may be specific to the agent."""
+    """Warn about operation names that look like misspelt standard names.
+
+    Other unknown names may be specific to the agent, and get no warning.
+    """
     return [
         f"'{name}' in '{identifier}' is not a standard operation; did you mean '{close[0]}'?"
         for name in (operation.name for operation in operations.operations)
@@ -94,7 +97,10 @@ def _check_monitor_interval(identifier: str, operations: Operations) -> list[str
 
 
 def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
-    """Warn about meta attributes that resemble standard ones. Other names may be meant for an agent or tool."""
+    """Warn about meta attributes that look like misspelt standard ones.
+
+    Other unknown names may be meant for an agent or tool, and get no warning.
+    """
     warnings = []
     for pair in content.pairs:
         close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
@@ -105,7 +111,10 @@ def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
 
 
 def _unknown_names(kind: str, thing: Properties) -> list[str]:
-    """Warn about defaults whose names resemble standard options. Other names may be meant for custom tools."""
+    """Warn about resource or operation defaults that look like misspelt standard options.
+
+    Other unknown names may be meant for custom tools, and get no warning.
+    """
     settings = {"rsc_defaults": RESOURCE_META, "op_defaults": OPERATION_ATTRIBUTES}.get(thing.keyword, ())
     known = [setting.name for setting in settings]
     warnings = []

@@ -75,7 +75,10 @@ class Context(Struct):
 
 
 def present(**values: str) -> dict[str, str]:
-    """Return the non-empty arguments as XML attributes. A trailing `_` in a name is dropped; others become dashes."""
+    """Return the non-empty keyword arguments as XML attributes.
+
+    In each name, a trailing underscore is dropped and the other underscores become dashes.
+    """
     return {name.rstrip("_").replace("_", "-"): value for name, value in values.items() if value}
 
 
@@ -149,7 +152,9 @@ def assign_ids(element: Element, previous: Element | None, owner: str, context: 
 
 
 def _keep_defaults(element: Element, previous: Element) -> None:
-    """Preserve explicit default values from the previous XML, which crm syntax does not show."""
+    """When an object is rebuilt from crm syntax, keep the attributes that its previous XML explicitly set to the
+    default. crm syntax does not show them, so they would otherwise be lost.
+    """
     if element.tag == "resource_set":
         for name in ("sequential", "require-all"):
             if name not in element.attrib and previous.get(name) == "true":

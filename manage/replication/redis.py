@@ -27,7 +27,7 @@ exec $limit "$3" -s "$2" info replication
 
 
 class RedisQuery(Struct, frozen=True):
-    """Identifies an instance on its host."""
+    """A request for the replication state of a Redis instance, which identifies the instance on its host."""
 
     socket: str
     config: str = ""
@@ -55,7 +55,7 @@ class RedisState(Struct, frozen=True):
 
 
 def query_redis(query: RedisQuery) -> RedisState:
-    """Return the state of an instance, or the reason why the query failed."""
+    """Return the replication state of a Redis instance, or the reason why the query failed."""
     state = _query_once(query)
     if state.is_linked and state.offset < query.offset:
         time.sleep(_CATCH_UP_S)

@@ -47,7 +47,11 @@ def _instances(document: Document) -> list[Instance]:
 
 
 def _read_all(document: Document, instances: list[Instance]) -> tuple[Reading, ...]:
-    """Query the primaries first. A replica that has reached their offset has every write from before the check."""
+    """Query the replication state of all Redis instances.
+
+    The primaries are queried first, so that a replica that has reached its primary's offset is known to have every
+    write from before the check.
+    """
     offsets: dict[str, int] = {}
 
     def read(instance: Instance) -> Reading:

@@ -53,7 +53,7 @@ _PGSQL_STATES = {
 
 
 class Reading(Struct, frozen=True):
-    """The result of querying one instance."""
+    """The result of querying one database instance for its replication state."""
 
     resource: str
     node: str
@@ -111,7 +111,10 @@ def _redis_replica(state: RedisState, primary: RedisState | None) -> tuple[Sync,
 
 
 def _compare(replica: RedisState, primary: RedisState) -> tuple[Sync, str]:
-    """Redis reports a link as up until `repl-timeout` expires, so the offsets decide."""
+    """Return a Redis replica's sync state and a description, by comparing its replication offset with the primary's.
+
+    The link status is not enough, because Redis reports a broken link as up until `repl-timeout` expires.
+    """
     if not primary.history:
         return Sync.UNKNOWN, f"cannot query the primary: {primary.error or 'it reports no replication ID'}"
     if replica.history != primary.history:
@@ -122,7 +125,11 @@ def _compare(replica: RedisState, primary: RedisState) -> tuple[Sync, str]:
 
 
 def _pgsql_standby(instance: Instance) -> tuple[Sync, str] | None:
-    """Read the attributes of the pgsql agent. The data status is permanent, and so can outlive a connection."""
+    """Return a PostgreSQL standby's sync state from the pgsql agent's node attributes, or None if they do not show it.
+
+    The `-data-status` attribute is permanent and can be stale after the standby disconnects, so `-status` is checked
+    too.
+    """
     data = instance.attributes.get(f"{instance.resource}-data-status")
     if data != "DISCONNECT" and instance.attributes.get(f"{instance.resource}-status") == "HS:alone":
         return Sync.BROKEN, "HS:alone"

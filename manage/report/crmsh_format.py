@@ -35,7 +35,7 @@ _ALSO_NAMED = {"versions.txt": "sysinfo.txt", "configuration.txt": "cib.txt"}
 
 
 def adapt(part: Path, nodes: Collection[str]) -> None:
-    """Convert a node's report directory in place.
+    """Convert one node's directory of a cluster report, in place, to the format that crmsh reads.
 
     `nodes` lists the node names to look for in the log. Raises OSError.
     """
@@ -56,9 +56,8 @@ def adapt(part: Path, nodes: Collection[str]) -> None:
 
 
 def _prefix_dc_version(cib: Path) -> None:
-    """Prefix dc-version with the compatible Pacemaker release. crmsh remembers this version for the whole session.
-
-    Below 1.1.11, its commits would replace the entire CIB.
+    """Prefix the CIB's dc-version with the number of the compatible Pacemaker release. crmsh remembers this version for
+    the whole session, and would replace the entire CIB on each commit if the version were below 1.1.11.
     """
     if cib.is_file():
         cib.write_bytes(_DC_VERSION.sub(rb"\g<1>%b+" % FOLLOWED_RELEASE.encode(), cib.read_bytes()))
@@ -77,7 +76,11 @@ class _PacemakerKeywords:
     """Generates the Pacemaker keywords by which crmsh classifies a log line."""
 
     def __init__(self, entries: Iterable[LogEntry], nodes: Collection[str]) -> None:
-        """Scan the whole log for input file names, which are logged only after a transition has begun or ended."""
+        """Prepare to generate Pacemaker keywords for a log, by finding each transition's scheduler input file.
+
+        The whole log is scanned in advance, because a file's name is logged only after its transition has begun or
+        ended.
+        """
         self._is_about = {name: about_nodes([name]) for name in nodes}
         self._inputs: dict[str, str] = {}
         self._actions: dict[str, int] = {}

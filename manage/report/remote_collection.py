@@ -26,7 +26,9 @@ NODE_S_MAX = 600
 
 @contextmanager
 def report_progress(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
-    """On exit, report the number and size of the files collected in `part`, and the elapsed time."""
+    """When the `with` block ends, report the number and size of the files in the directory `part`, and the elapsed
+    time.
+    """
     began = time.monotonic()
     yield
     files = [path for path in part.rglob("*") if path.is_file()]

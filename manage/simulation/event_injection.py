@@ -87,7 +87,10 @@ class _Injector:
         return self._done, self._problems
 
     def _check_nodes(self) -> None:
-        """Reject unknown nodes that go offline or report a result. Unknown nodes that come up or fail are added."""
+        """Reject simulated events that take an unknown node offline or inject an operation result on it.
+
+        An unknown node that is brought up or failed is added to the CIB instead.
+        """
         added = {item.node.lower() for item in self._injections.nodes if item.action != OFFLINE}
         asked = [item.node for item in self._injections.nodes if item.action == OFFLINE]
         asked += [item.result.node for item in self._injections.results]

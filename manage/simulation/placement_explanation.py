@@ -162,7 +162,10 @@ def _part_lines(part: PartView) -> list[str]:
 
 
 def _anywhere(reasons: list[Reason]) -> list[Reason]:
-    """Drop the node from failures that occurred on several nodes, so that one cleanup command covers them all."""
+    """Return the reasons with the node name removed from any failure that occurred on several nodes.
+
+    The suggested cleanup command then covers all those nodes.
+    """
     several = {reason.kind for reason in reasons if sum(other.kind == reason.kind for other in reasons) > 1}
     return [
         replace(reason, node="") if reason.kind in several and reason.kind in _HISTORY_REASONS else reason
@@ -171,7 +174,9 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
 
 
 def remedies_for(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
-    """Return the remedies that would let a resource run, on any node or on the node that was explained."""
+    """Return the suggested fixes that would let a resource run on any node or, with `on_one_node`, on the
+    queried node.
+    """
     reasons = _reasons_on_node(part) if on_one_node else _anywhere(part.causes)
     described = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
     return [found for found in described if found is not None]

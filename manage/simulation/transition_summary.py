@@ -210,14 +210,17 @@ class _Change:
     def _append(
         self, change: str, origin: Node | None, destination: Node | None, source: Action | None, reason: Action | None
     ) -> None:
-        """Append a change. The action `source` determines whether it is blocked, and `reason` supplies its cause."""
+        """Add a resource change, such as Start or Move, to the transition summary.
+
+        The action `source` determines whether the change is blocked, and `reason` supplies its cause.
+        """
         self._changes.append(ResourceChange(change, self._resource, origin, destination, source, reason))
 
     def _moving(self) -> bool:
         return self._current is not None and self._following is not None and self._current is not self._following
 
     def write(self) -> None:
-        """Append the primitive's changes, if it has any."""
+        """Add the primitive's planned changes, if any, to the transition summary."""
         if self._resource.found.orig_role == self._resource.placement.next_role:
             self._write_same_role()
         else:

@@ -16,7 +16,10 @@ HIDDEN = "your ACL hides its state"
 
 
 def with_membership(xml: bytes, state: ClusterState) -> bytes:
-    """Fill in the quorum, DC and membership of a filtered CIB from the controller's public state. Raises CibError."""
+    """Add quorum, DC and membership to an ACL-filtered CIB, from the controller state that all users may read.
+
+    Raises CibError.
+    """
     root = parse_xml(xml)
     status = root.find("status")
     status = add_element(root, "status") if status is None else status
@@ -34,7 +37,9 @@ def with_membership(xml: bytes, state: ClusterState) -> bytes:
 
 
 def mark_hidden(status: ClusterStatus, root: Element) -> None:
-    """Remove from `status` all conclusions that rest only on data being absent from the filtered CIB `root`."""
+    """Correct a status that was computed from the ACL-filtered CIB `root`, so that hidden data is not treated as
+    absent.
+    """
     recorded = {each.get("id", "").partition(":")[0] for each in root.iterfind("status//lrm_resource[lrm_rsc_op]")}
     status.resources = [each for each in status.resources if not each.orphaned]
     for view in (each for top in status.resources for each in top.primitives()):
@@ -46,7 +51,7 @@ def mark_hidden(status: ClusterStatus, root: Element) -> None:
 
 
 def _visible_state(service: Service, recorded: set[str]) -> Service:
-    """Return a service without its recovery plan, which cannot be predicted from a filtered CIB."""
+    """Return a service's status without the planned recovery, which cannot be predicted from an ACL-filtered CIB."""
     if service.is_served or service.state in ("off", "unknown"):
         return service
     plain = replace(service, targets=(), awaited=(), connecting=())

@@ -19,7 +19,7 @@ _WAIT_S, _POLL_S = 20.0, 0.5
 
 
 def decode_report(answer: bytes) -> HealthReport:
-    """Decode the DC's answer to READ_HEALTH."""
+    """Decode the results of the background health check, which the DC returns for a READ_HEALTH request."""
     try:
         return from_json(answer, HealthReport)
     except msgspec.MsgspecError:
@@ -27,7 +27,9 @@ def decode_report(answer: bytes) -> HealthReport:
 
 
 def findings_in(report: HealthReport) -> list[Finding]:
-    """Return the findings of a report, or a finding that explains why there are none."""
+    """Return the findings of the DC's background health check, or one finding that explains why they are
+    unavailable.
+    """
     try:
         return from_json(report.findings, list[Finding])
     except msgspec.MsgspecError:
@@ -35,12 +37,12 @@ def findings_in(report: HealthReport) -> list[Finding]:
 
 
 def not_run(reason: str) -> Finding:
-    """Return the finding that replaces the results of all checks that query the nodes."""
+    """Return a finding that says that the health checks on the nodes were not run, and why."""
     return Finding.of(UNSEEN, "live.not-run", "the checks on the nodes were not run", reason)
 
 
 def read_report(client: Client) -> list[Finding]:
-    """Fetch the findings from the DC. Wait a short time if it has no result yet."""
+    """Fetch the results of the background health check from the DC. Wait briefly if the DC has none yet."""
     deadline = time.monotonic() + _WAIT_S
     try:
         while dc := client.state().dc:
@@ -54,6 +56,9 @@ def read_report(client: Client) -> list[Finding]:
 
 
 def expire_report(client: Client) -> None:
-    """Ask the DC to repeat the check early. If the request fails, the next regular run updates the report."""
+    """Ask the DC to repeat its background health check ahead of schedule.
+
+    If the request fails, the next regular run updates the results.
+    """
     with suppress(ClientError):
         client.incidents(client.state().dc, EXPIRE_HEALTH)

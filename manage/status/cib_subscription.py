@@ -64,7 +64,9 @@ class CibSubscription:
 
     @property
     def takes_long(self) -> bool:
-        """Whether the first CIB is still queued and will take many seconds to parse."""
+        """Whether the initial CIB is still waiting in the queue, and is so large that parsing it will take many
+        seconds.
+        """
         return self.followed is None and any(
             isinstance(each, CibContent) and len(each.xml) > LARGE_BYTES for each in tuple(self._waiting)
         )

@@ -32,18 +32,24 @@ Steps = list[tuple[str, str | None]]
 
 
 def change_labels(patch: Patch, nodes: Document) -> list[str]:
-    """Return one label for each configuration change in a patch. `nodes` is used only to look up node names."""
+    """Return a short description, such as `standby of n1`, of each configuration change in a CIB patch.
+
+    `nodes` is used only to look up node names.
+    """
     told = (_label(change, nodes) for change in patch.changes if touches_configuration(change))
     return list(dict.fromkeys(words for words in told if words))
 
 
 def label_for_enabling(attribute: str, about: str = "") -> str:
-    """Return the label of the change that enables standby or maintenance for an object."""
+    """Return the short description that `change_labels` uses when standby or maintenance is enabled for an object."""
     return _SWITCHES[attribute][0].format(about)
 
 
 def labels_that_may_undo(deed: str) -> set[str]:
-    """Return the labels of changes that revert the change labelled `deed`, or are too vague to rule that out."""
+    """Given the short description of a configuration change, return the descriptions of changes that may revert it.
+
+    These include descriptions that are too general to rule that out.
+    """
     for begins, ends in _SWITCHES.values():
         prefix, _, suffix = begins.partition("{}")
         if deed == begins:

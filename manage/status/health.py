@@ -54,12 +54,12 @@ def findings(
     disabled_monitors: Collection[str] = (),
     fencing_option: str = "stonith-enabled",
 ) -> list[Finding]:
-    """Return all findings, the most severe first, including one for each check that passed.
+    """Run the health checks and return all findings, the most severe first, including one for each check that passed.
 
-    `reports` are the problems of the configuration, `why` explains the resources in `names_to_explain`, `live` holds
-    the results of the checks that query the nodes, and `unmonitored` names the primitives without an enabled
-    monitor. Those in `disabled_monitors` have a disabled one. `fencing_option` is the name under which the
-    configuration enables or disables fencing.
+    `reports` are the problems found in the configuration. `why` gives the reason why each resource from
+    `names_to_explain` is not running. `live` holds the results of the checks that query the nodes. `unmonitored` names
+    the primitives without an enabled monitor, and `disabled_monitors` those whose monitor is disabled. `fencing_option`
+    is the name of the cluster option with which this configuration enables or disables fencing.
     """
     if not status.is_known:
         return _without_dc(status, reports, live)
@@ -94,7 +94,10 @@ def findings(
 
 
 def findings_from_status(status: ClusterStatus, reason: str, live: Sequence[Finding] = ()) -> list[Finding]:
-    """Return the findings that need no configuration. `reason` explains why the other checks were not run."""
+    """Run only the health checks that do not need the configuration, and return their findings.
+
+    `reason` explains why the other checks were not run.
+    """
     attempts, cut_off = _open_attempts(status), cut_off_nodes(status)
     found = [
         *about_nodes(status, attempts, {*cut_off, *_refused(live)}),
@@ -112,7 +115,9 @@ def findings_from_status(status: ClusterStatus, reason: str, live: Sequence[Find
 
 
 def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Finding]) -> list[Finding]:
-    """Return the findings while the states of nodes and resources are unknown."""
+    """Return the health findings for a cluster that has no DC, so that the states of nodes and resources are
+    unknown.
+    """
     cause = "the cluster cannot manage resources, and their state is unknown"
     found = [
         Finding.of(WRONG, "quorum.no-dc", "there is no DC", cause, remedy=SHOW_MEMBERSHIP),
@@ -123,7 +128,10 @@ def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Fin
 
 
 def _passed(status: ClusterStatus, found: list[Finding], inconclusive: Mapping[str, bool]) -> Iterator[Finding]:
-    """Yield a finding for each check that reported nothing and is not `inconclusive` because of another problem."""
+    """Yield a "passed" finding for each health check that found no problem.
+
+    Checks that another problem has made `inconclusive` are omitted.
+    """
     reporting = {each.check for each in found if each.level != WELL}
     for check, text in _PASSED.items():
         if check in reporting or inconclusive.get(check):
@@ -178,9 +186,11 @@ def _about_leftover(leftover: MoveConstraint) -> Finding:
 def _merge_reports(
     status: ClusterStatus, idle: list[StoppedResources], reports: list[Report]
 ) -> tuple[list[StoppedResources], list[Report]]:
-    """Return the idle resources, merged with the reports that explain them, and the remaining reports.
+    """Match stopped resources with the configuration problems that explain them, so that each is reported only once.
 
-    Resources in an ordering loop appear as planned, because the scheduler tries to start them in every transition.
+    Return the stopped resources and the problems in `reports` that explain none of them. An ordering loop is given as
+    the cause for the resources in it. They would otherwise seem about to start, because the scheduler plans their start
+    in every transition.
     """
     merged: list[Report] = []
     found: list[StoppedResources] = []

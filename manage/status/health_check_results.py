@@ -33,7 +33,10 @@ def by_severity(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def check_results(findings: Iterable[Finding]) -> list[CheckResult]:
-    """Return the most severe result of each check. A check passes only if a finding says so."""
+    """Return the most severe result of each health check.
+
+    A check counts as passed only if a finding explicitly reports that, not merely because it has no findings.
+    """
     by_check: dict[str, list[Finding]] = {name: [] for name in CHECKS}
     for finding in by_severity(findings):
         by_check.setdefault(finding.check, []).append(finding)

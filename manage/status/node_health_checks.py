@@ -30,7 +30,10 @@ _FENCING_REASONS = {
 
 
 def cut_off_nodes(status: ClusterStatus) -> list[str]:
-    """Return the nodes that this partition lost together with its quorum. They may still be running the services."""
+    """Return the nodes that became unreachable when this partition lost quorum.
+
+    They may still be running the services.
+    """
     if status.summary.coordinator.quorate or status.summary.quorum_policy == "ignore":
         return []
     if not any(each.online for each in status.nodes):
@@ -39,7 +42,10 @@ def cut_off_nodes(status: ClusterStatus) -> list[str]:
 
 
 def about_quorum(status: ClusterStatus, idle: list[StoppedResources], cut_off: list[str]) -> Iterator[Finding]:
-    """Report a missing DC, and a missing quorum with the resources that it stops."""
+    """Yield a finding if there is no DC, and one if there is no quorum.
+
+    The latter names the resources that cannot run as a result.
+    """
     if not status.summary.coordinator.name:
         yield Finding.of(
             WRONG, "quorum.no-dc", "there is no DC", "the cluster cannot manage resources", remedy=SHOW_MEMBERSHIP
@@ -84,7 +90,10 @@ def about_fenced_nodes(status: ClusterStatus) -> Iterator[Finding]:
 
 
 def about_fencing(status: ClusterStatus, attempts: Mapping[str, Attempts], option: str) -> Iterator[Finding]:
-    """Report fencing that `option` disables, and failed attempts to fence nodes that no longer wait for fencing."""
+    """Yield a finding if fencing is disabled, and one for each node that could not be fenced but is no longer unclean.
+
+    `option` is the name of the cluster option that enables fencing.
+    """
     if not status.summary.fencing_enabled:
         cause = "a node or network failure can cause split brain and corrupt shared data"
         advice = SET_UP_FENCING

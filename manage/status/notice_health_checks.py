@@ -18,7 +18,9 @@ _COVERED_BY = {
 
 
 def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Sequence[Finding]) -> Iterator[Finding]:
-    """Yield a warning for each notice whose condition is not among the findings."""
+    """Yield a warning for each notice in the cluster status, unless a finding in `found` already reports the same
+    problem.
+    """
     codes = {each.code for each in found}
     failing = {name for each in found for name in each.resources}
     misconfigured = {str(each.facts["id"]) for each in found if each.code == "configuration.report"}
@@ -36,12 +38,12 @@ def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Se
 
 
 def topic_of(status: ClusterStatus, text: str) -> Topic:
-    """Return the topic of an entry of `status.advice`."""
+    """Return the machine-readable subject of a notice in the cluster status (an entry of `status.advice`)."""
     return status.topics.get(text) or _parse_released(text)
 
 
 def _parse_released(text: str) -> Topic:
-    """Classify a notice of a released version, which sends only the text."""
+    """Derive a status notice's topic from its text. This is needed for older releases, which send no topic."""
     if ignored := re.match(r"(?:constraint |resource |bundle )?(\S+) is (?:ignored|not run)", text):
         return Topic("configuration", (ignored[1],))
     if "no quorum" in text:

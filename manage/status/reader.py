@@ -622,7 +622,10 @@ def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:
 
 
 def status_with_history(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
-    """Return a status with the full history of `resources` and no other. `cluster` may already be scheduled."""
+    """Return a cluster status that includes the operation history of `resources` only.
+
+    The scheduler may already have been run on `cluster`.
+    """
     told = {
         (status.id or "", history.id)
         for status in cluster.state.node_status

@@ -74,7 +74,10 @@ def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iter
 
 
 def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
-    """Report the fail counts of resources that are not already reported as `idle`."""
+    """Yield findings for the resources' fail counts.
+
+    Resources in `idle` are skipped, because they are already reported as not running.
+    """
     reported = {name for each in idle for name in each.names}
     places: dict[str, list[tuple[int, str, int]]] = {}
     for node, histories in status.history:
@@ -106,7 +109,10 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
 
 
 def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled: Collection[str]) -> Iterator[Finding]:
-    """Report each active resource that is among the `unmonitored` primitives. Some have a `disabled` monitor."""
+    """Yield a finding for each active resource that has no enabled monitor.
+
+    `unmonitored` names such primitives, and `disabled` names those of them whose monitor is defined but disabled.
+    """
     active = {each.id.partition(":")[0] for top in status.resources for each in top.primitives() if each.nodes}
     for name in unmonitored:
         if name in active:

@@ -15,7 +15,7 @@ from pengine.explain.availability_types import Service
 
 
 def exclude_recovering(status: ClusterStatus, idle: list[StoppedResources]) -> list[StoppedResources]:
-    """Remove from `idle` the resources that are being recovered or whose state is unknown."""
+    """Remove from `idle`, the list of stopped resources, those that are being recovered or whose state is unknown."""
     elsewhere = {name for each in status.services if _is_recovering_or_unknown(each) for name in names_of(each)}
     if status.summary.maintenance_mode:
         return [] if status.services else idle
@@ -23,7 +23,9 @@ def exclude_recovering(status: ClusterStatus, idle: list[StoppedResources]) -> l
 
 
 def about_services(status: ClusterStatus, idle: list[StoppedResources], *, is_fencing_stuck: bool) -> Iterator[Finding]:
-    """Report each unavailable service, unless an entry of `idle` already explains it."""
+    """Yield a finding for each unavailable service, unless one of the stopped resources in `idle` already
+    explains it.
+    """
     told = {name for each in idle for name in each.names}
     unseen: dict[str, list[Service]] = {}
     for service in status.services:

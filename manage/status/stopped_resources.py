@@ -104,12 +104,12 @@ def _describe_stopped(
 
 
 def show_reason(resource: str) -> Remedy:
-    """Return the advice to read the scheduler's explanation."""
+    """Return a suggestion to run `crm explain` for the resource."""
     return advise("Show the reason", "crm explain", resource)
 
 
 def show_failures(resource: str) -> Remedy:
-    """Return the advice to read the failed operations and their error output."""
+    """Return a suggestion that the user list the resource's failed operations and their error output."""
     return advise("Show the error output", "crm resource failures", resource)
 
 

@@ -75,7 +75,7 @@ def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[
 
 
 def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
-    """Return a condition that has no attribute in Pacemaker's XML schema."""
+    """Create a reason why a resource is not running, of a kind that Pacemaker's XML output has no attribute for."""
     return Hindrance("", "", cause, remedy)
 
 

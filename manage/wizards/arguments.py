@@ -58,7 +58,7 @@ class FilledWizard:
         return [each for each in filled if each.commands]
 
     def warnings(self) -> list[str]:
-        """Return a warning for each recommended include that was omitted."""
+        """Return a warning for each recommended sub-wizard that the user left out."""
         left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
         return [part.if_missing for part in left_out if part.if_missing]
 
@@ -67,7 +67,9 @@ class FilledWizard:
 
 
 def is_wanted(slot: NamedParameter, given: Mapping[str, str]) -> bool:
-    """Return whether the given arguments enable the part of the wizard that a parameter belongs to."""
+    """Return whether the wizard or sub-wizard that the parameter `slot` belongs to is enabled by the given
+    arguments.
+    """
     part = slot.part
     return part is None or part.required or any(name.startswith(f"{part.wizard}:") for name in given)
 

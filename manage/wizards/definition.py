@@ -87,12 +87,14 @@ class NamedParameter(Struct, frozen=True):
 
     @property
     def required(self) -> bool:
-        """Whether the user must supply a value when the parameter's part of the wizard is enabled."""
+        """Whether the user must supply a value, provided that the wizard or sub-wizard with this parameter is
+        enabled.
+        """
         return self.parameter.required and not self.default
 
     @property
     def is_usual(self) -> bool:
-        """Whether the parameter belongs to the wizard itself, or to a required or recommended include."""
+        """Whether the parameter belongs to the main wizard, or to a required or recommended sub-wizard."""
         return self.part is None or self.part.required or bool(self.part.if_missing)
 
 
@@ -132,7 +134,7 @@ def _include(item: dict[str, Any]) -> Include:
 
 
 def all_parameters(wizard: Wizard) -> list[NamedParameter]:
-    """Return the wizard's own parameters, followed by the parameters of its includes."""
+    """Return the wizard's own parameters, followed by those of the wizards that it includes."""
     found = [NamedParameter(parameter.name, parameter, parameter.default) for parameter in wizard.parameters]
     for include in wizard.includes:
         defaults = dict(include.defaults)

@@ -92,7 +92,9 @@ def as_entry(wizard: Wizard) -> dict[str, Any]:
 
 
 def as_value(wizard: Wizard) -> dict[str, Any]:
-    """Return the full JSON description of a wizard, with one step for itself and one for each include."""
+    """Return the full JSON description of a wizard, with one step for itself and one for each wizard that it
+    includes.
+    """
     steps = [_step("", wizard.summary, True, [(each, each.default) for each in wizard.parameters])]
     for include in wizard.includes:
         part, defaults = load(include.wizard), dict(include.defaults)

@@ -56,7 +56,7 @@ class ArpAnnouncer:
     """Announces the MAC address of a virtual IP to all hosts on a link.
 
     The socket is deliberately left open. Closing a packet socket takes about 10 ms, because the kernel waits for all
-    CPUs. Leaving that to the background process makes the start faster.
+    CPUs. The resource starts faster if that is left to the background process that repeats the announcement.
     """
 
     def __init__(self, station: AddressBinding) -> None:

@@ -27,7 +27,10 @@ class Assignment(NamedTuple):
 
 
 class _ProfileFormat(NamedTuple):
-    """A file format with one interface per file. All fields except `files` are regular expressions for a line."""
+    """A network configuration format that uses one file per interface.
+
+    All fields except `files` are regular expressions that match a line of such a file.
+    """
 
     files: tuple[str, ...]
     address_key: str
@@ -96,7 +99,7 @@ def _ifupdown_addresses() -> Iterator[Assignment]:
 
 
 def link_addresses() -> set[str]:
-    """Return the addresses of all nodes that ha.cf and corosync.conf name as the ends of cluster links."""
+    """Return the addresses that all nodes use for cluster communication, according to ha.cf and corosync.conf."""
     hosts = [values[1] for key, values in _ha_cf() if key in ("ucast", "ucast6") and len(values) > 1]
     for text in read_all(glob.escape(str(other_corosync_conf() or "/etc/corosync/corosync.conf"))).values():
         hosts += _values(r"ring\d_addr", text)
@@ -104,7 +107,7 @@ def link_addresses() -> set[str]:
 
 
 def link_interfaces() -> set[str]:
-    """Return the interfaces whose first IPv4 address carries a cluster link of ha.cf."""
+    """Return the interfaces whose first IPv4 address is used for cluster communication, according to ha.cf."""
     found: set[str] = set()
     for key, values in _ha_cf():
         if key in ("bcast", "udp"):

@@ -24,7 +24,10 @@ def ip(*words: str) -> "subprocess.CompletedProcess[str]":
 
 
 def change(*words: str, harmless: tuple[str, ...] = ()) -> bool:
-    """Run ip and return whether it succeeded. Raise AgentError unless its error contains a `harmless` text."""
+    """Run ip(8) and return True on success, or False if its error message contains one of the `harmless` strings.
+
+    Raise AgentError for any other error.
+    """
     done = ip(*words)
     if done.returncode and not any(text in done.stderr for text in harmless):
         fail(Exit.GENERIC, f"ip {' '.join(words)}: {done.stderr.strip().partition(chr(10))[0]}")

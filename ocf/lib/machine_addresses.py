@@ -15,9 +15,9 @@ from ocf.lib.netlink import Address, Kernel
 
 
 def why_permanent(address: Address, *, use_files: bool = True) -> str:
-    """Return the evidence that an address belongs to the machine, or "" if there is none.
+    """Return why an IP address is one of the machine's permanent addresses, or "" if nothing indicates that it is.
 
-    Set `use_files` to False in another network namespace, to which the configuration files do not apply.
+    Set `use_files` to False in another network namespace, to which the network configuration files do not apply.
     """
     if address.automatic or address.ip in ("127.0.0.1", "::1"):
         return "assigned by DHCP or the kernel"
@@ -35,7 +35,10 @@ def why_permanent(address: Address, *, use_files: bool = True) -> str:
 
 
 def permanent_addresses() -> dict[str, str]:
-    """Return the evidence for each permanent address, except on lo, where LVS real servers keep the virtual IP."""
+    """Map each of the machine's permanent IP addresses to the reason why it is considered permanent.
+
+    Addresses on `lo` are skipped, because LVS real servers keep the virtual IP there.
+    """
     with Kernel() as kernel:
         addresses = [each for ip in kernel.own_addresses() for each in kernel.addresses(ip) if each.interface != "lo"]
     return {each.ip: reason for each in addresses if (reason := why_permanent(each))}

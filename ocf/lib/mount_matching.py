@@ -40,10 +40,10 @@ def is_surely_other(mount: Mount, wanted: WantedMount, mounts: Sequence[Mount]) 
 
 
 def _is_other_tree(mount: Mount, directory: str, mounts: Sequence[Mount]) -> bool:
-    """Return whether a mount cannot be a bind mount of `directory`.
+    """Return whether a mount is certainly not a bind mount of `directory`.
 
-    That is certain only if it mounts the root of a filesystem that is not on the path to `directory`. A mount of a
-    subtree may be a bind mount whose source has since been unmounted.
+    That is certain only if the mount shows the root of a filesystem that contains no part of the path to `directory`. A
+    mount of a subdirectory may be a bind mount whose source has since been unmounted.
     """
     on_the_way = {each.filesystem for each in mounts if is_within(directory, each.directory)}
     return mount.root == "/" and mount.filesystem not in on_the_way

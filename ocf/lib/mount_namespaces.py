@@ -36,14 +36,19 @@ class MountTable:
 
     @property
     def may_kill_processes(self) -> bool:
-        """Whether the namespace's processes may be killed to free its mounts: it is neither the agent's nor init's."""
+        """Whether processes in this mount namespace may be killed to free its mounts.
+
+        This is allowed except in the namespaces of the agent and of init.
+        """
         try:
             return not self.is_ours and self.namespace != os.readlink("/proc/1/ns/mnt")
         except OSError:
             return False
 
     def receives_unmount(self, mount: Mount) -> bool:
-        """Return whether unmounting the original mount propagates to this copy."""
+        """Return whether `mount`, a copy in this mount namespace, is removed by propagation when the original is
+        unmounted.
+        """
         return any(parent.number == mount.parent and parent.passes_on for parent in self.mounts)
 
     def __str__(self) -> str:
@@ -52,7 +57,10 @@ class MountTable:
 
 
 def all_mount_tables() -> list[MountTable]:
-    """Return the agent's own mount table, followed by one for each root directory in each other namespace."""
+    """Return the agent's own mount table, followed by those of all other mount namespaces.
+
+    A namespace whose processes have different root directories has one table for each.
+    """
     own = os.readlink("/proc/self/ns/mnt")
     views = [MountTable(_OURSELVES, own, tuple(read_mounts()))]
     seen = set()

@@ -20,7 +20,7 @@ _MAPPED = re.compile(r"^(\S+) \S+ \S+ \S+ \d+ +(/.*)$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class BusyMounts:
-    """The mounts for which to find the processes that use them."""
+    """The mounts to search for when looking for the processes that keep a filesystem busy."""
 
     numbers: frozenset[int]
     """The mount ids. Open files are matched by mount id, because paths differ between namespaces."""

@@ -44,10 +44,11 @@ def statd_directory() -> Path:
 
 
 def defer_notification() -> None:
-    """Queue the lock holders for notification and suppress the system's sm-notify. Call this before the server starts.
+    """Queue the NFS clients that hold locks for a later restart notification, and suppress the system's sm-notify.
 
-    The system's sm-notify would send from the node's own address and then discard the client list. If it found no
-    clients, it would end the grace period. It does nothing if its pid file exists.
+    Call this before the NFS server starts. The system's sm-notify would send from the node's own address and then
+    discard the client list. If it found no clients, it would end the grace period. It is suppressed through its pid
+    file, because it does nothing if that file exists.
     """
     save_clients()
     for file in (statd_directory() / _HOLDING).iterdir():
@@ -56,7 +57,10 @@ def defer_notification() -> None:
 
 
 def save_clients() -> None:
-    """Save the list of lock holders. Call this before the server stops, because stopping clears statd's list."""
+    """Save the list of NFS clients that hold locks.
+
+    Call this before the NFS server stops, because stopping clears statd's list.
+    """
     _copy_files(statd_directory() / _HOLDING, statd_directory() / _PENDING)
 
 
@@ -70,7 +74,7 @@ def make_directories(directory: Path, owner: os.stat_result) -> None:
 
 
 def owner() -> os.stat_result:
-    """Return the stat result that identifies statd's user on this node. Raise AgentError if it is not installed."""
+    """Return a stat result whose owner is the user that statd runs as. Raise AgentError if statd is not installed."""
     try:
         return (statd_directory() / _HOLDING).stat()
     except FileNotFoundError:
@@ -95,10 +99,8 @@ def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
 
 
 def _with_source_address(address: str, directory: Path, command: Sequence[str]) -> list[str]:
-    """Return the sm-notify command for a source address.
-
-    The program rejects an address without a host name, so it gets a private /etc/hosts in which the address is its own
-    name.
+    """Return the sm-notify command that sends NFS restart notifications from `address`. sm-notify rejects an address
+    without a host name, so the command uses a private /etc/hosts that lists the address as its own name.
     """
     try:
         ip_address(address)
@@ -111,9 +113,10 @@ def _with_source_address(address: str, directory: Path, command: Sequence[str]) 
 
 
 def stop_notification() -> None:
-    """Terminate sm-notify processes that are still retrying, because they keep the shared disk busy.
+    """Terminate sm-notify processes that are still trying to notify NFS clients, because they keep the shared disk
+    busy.
 
-    The files of unreachable clients remain for the next start.
+    The records of the clients that were not reached are kept for the next start.
     """
     found = [
         processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _is_our_notifier(int(name))

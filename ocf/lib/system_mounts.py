@@ -33,10 +33,11 @@ def is_mounted_at_boot(mount: Mount) -> bool:
 
 
 def belongs_to_machine(mount: Mount, device: str) -> bool:
-    """Return whether a mount on a resource's directory is the machine's. `device` is the resource's parameter.
+    """Return whether the mount on a Filesystem resource's directory belongs to the operating system, not the resource.
 
-    If /etc/fstab and the resource name the same device and directory, the resource wins: a shared disk that stays
-    mounted after a stop is corrupted when the next node mounts it.
+    `device` is the resource's device parameter. If /etc/fstab and the resource name the same device and directory, the
+    mount belongs to the resource. A shared disk that stayed mounted after a stop would be corrupted when the next node
+    mounts it.
     """
     if is_system_mount(mount):
         return True

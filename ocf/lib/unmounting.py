@@ -143,7 +143,10 @@ class Unmounting:
         return self._unmount_others(all_mount_tables()) or self._still_active()
 
     def _unmount_others(self, views: list[MountTable]) -> str:
-        """Remove all mounts except the main one and the copies that it propagates to. Return the first error, or ""."""
+        """Unmount the resource's additional mounts in all mount namespaces, and return the first error or "".
+
+        The main mount is skipped, and so are the copies that mount propagation removes together with it.
+        """
         at_home = any(self._is_main_mount(mount) for mount in views[0].mounts)
         reasons = [
             self._unmount(view, mount)

@@ -39,9 +39,10 @@ class MacProbeResult(Enum):
 def probe_mac(
     tried: KernelInterface, own: KernelInterface, neighbours: Sequence[Neighbour], limit_s: float
 ) -> MacProbeResult:
-    """Probe the neighbours from both interfaces, and return whether frames from `tried` are delivered.
+    """Test whether the network delivers frames from the virtual MAC address of the interface `tried`.
 
-    The interfaces must be on the same link. The switch has `limit_s` seconds to learn the address's new port.
+    The neighbours are probed from both `tried` and the node's `own` interface, which must be on the same link. The
+    switch has `limit_s` seconds to learn the MAC address's new port.
     """
     began, is_anybody = time.monotonic(), False
     with _listener(tried) as new, _listener(own) as old:

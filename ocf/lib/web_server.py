@@ -84,7 +84,10 @@ def running(call: Call, server: Server) -> RunningServer | None:
 
 
 def _is_other_server(call: Call, server: Server, found: RunningServer) -> bool:
-    """Return whether a process certainly uses another configuration file. Copied files often share a pid file."""
+    """Return whether a web server process certainly uses a different configuration file from this resource.
+
+    The pid file alone does not identify the server, because copied configuration files often name the same pid file.
+    """
     # nginx replaces its arguments by a single string, so the boundaries between them are lost.
     command = (read_state(Path(f"/proc/{found.main.pid}/cmdline")) or "").replace("\0", " ")
     named = re.findall(rf" {server.configuration_option} *(\S+)", command)[-1:]

@@ -10,7 +10,7 @@ from cib.typed_views.change_events import OperationRecorded
 
 
 class Code(StrEnum):
-    """The kinds of occurrence. docs/user/incidents.md lists the fields of each."""
+    """The kinds of event that can appear in an incident. docs/user/incidents.md lists the fields of each."""
 
     OPERATION_FAILED = "operation_failed"
     MULTIPLY_ACTIVE = "multiply_active"
@@ -38,7 +38,10 @@ class Code(StrEnum):
 
 
 class Occurrence(Struct, frozen=True, omit_defaults=True):
-    """A fault, a request or another change. Fields that do not apply to its code are empty."""
+    """An event in an incident: a fault, a request or another change.
+
+    Fields that do not apply to its `code` are empty.
+    """
 
     code: str = ""
     """A `Code`. The type is `str` so that the codes of a later version can be read."""
@@ -78,7 +81,9 @@ class StopReason(Struct, frozen=True, omit_defaults=True):
 
 
 class Cause(Struct, frozen=True):
-    """The change without which the scheduler would not have planned an interruption."""
+    """The root cause of a stop, demotion or fencing: the change without which the scheduler would not have
+    planned it.
+    """
 
     at: int
     event: Occurrence
@@ -88,7 +93,10 @@ class Cause(Struct, frozen=True):
 
 
 class Result(Struct, frozen=True, array_like=True):
-    """An operation that failed or changed a resource, a stop or demotion in progress, or a probe's finding."""
+    """An operation result that is relevant to incident tracking.
+
+    It is a failure, a change of a resource's state, a stop or demotion in progress, or the result of a probe.
+    """
 
     at_ms: int
     entry: OperationRecorded

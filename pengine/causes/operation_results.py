@@ -17,7 +17,7 @@ from pengine.working_set.cluster_model import Cluster
 
 
 class _Role(Struct, frozen=True):
-    """The function of a resource that is one of several replicas. See `Result` for the fields."""
+    """The bundle, service part and bundle node that a replicated resource belongs to. See `Result` for the fields."""
 
     bundle: str
     part: str
@@ -36,7 +36,10 @@ class ResultReader:
     def read(
         self, patches: Iterable[tuple[int, Patch]], document: Document, cluster: Cluster, services: Sequence[Service]
     ) -> tuple[Result, ...]:
-        """Return the relevant results in timestamped patches. The other arguments give the state after the patches."""
+        """Return the operation results in timestamped CIB patches that are relevant to incident tracking.
+
+        The other arguments give the state after the patches.
+        """
         entries = [(at, each) for at, patch in patches for each in _entries(patch, document) if self._matters(each)]
         parts = (part for each in services for part in each.parts)
         self._places = {part.name: part.nodes or self._places.get(part.name, ()) for part in parts}
@@ -69,7 +72,10 @@ class ResultReader:
 
 
 def _entries(patch: Patch, document: Document) -> Iterable[OperationRecorded]:
-    """Return each result once, without the earlier results that a joining node reports."""
+    """Return the operation results in a CIB patch, without duplicates.
+
+    Old results that a node reports when it joins are omitted.
+    """
     changes = classify(patch, document)
     joining = {
         each.node

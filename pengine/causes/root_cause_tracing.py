@@ -47,7 +47,10 @@ class _Plan(Struct, frozen=True):
 
 
 class Tracer:
-    """Finds the causes of interruptions in a fixed list of inputs, sharing scheduler runs between the searches."""
+    """Finds out why resources were stopped or demoted, or nodes fenced, by rerunning the scheduler on recorded inputs.
+
+    The list of inputs is fixed, so scheduler runs are shared between the searches.
+    """
 
     def __init__(self, inputs: Sequence[Input], wanted: Sequence[Interruption]) -> None:
         self._wanted = wanted
@@ -59,7 +62,9 @@ class Tracer:
         self._retimed: dict[tuple[Input, int], Input] = {}
 
     def causes(self) -> Generator[None, None, list[Cause | None]]:
-        """Return the cause of each interruption, or None where the inputs do not show it."""
+        """Return the cause of each stop, demotion or fencing, or None where the recorded scheduler inputs do not show
+        it.
+        """
         found = []
         for each in self._wanted:
             inputs = yield from self._until_first_planned(each)
@@ -67,7 +72,10 @@ class Tracer:
         return found
 
     def _until_first_planned(self, wanted: Interruption) -> Generator[None, None, list[Input]]:
-        """Return the inputs up to the start of the unbroken sequence in which the interruption was planned."""
+        """Return the recorded scheduler inputs up to the one that first planned the given stop, demotion or fencing.
+
+        Only the latest run of consecutive inputs that all plan it is considered.
+        """
         place = wanted.resource, wanted.node
         inputs = [each for each in self._inputs if each.at <= wanted.until]
         if inputs and (last := (yield from self._plan(inputs[-1]))).expires_by(wanted.until):
@@ -145,7 +153,10 @@ def _decide(given: Input, places: set[_Place]) -> _Plan:
 
 
 def _without_hold(status: NodeStatus) -> NodeStatus:
-    """Treat a member that awaits a manual fencing as usable. The DC withholds the stops that its state would cause."""
+    """Return a node's status with the join state `member` if it is `pending` while awaiting a manual fencing.
+
+    The scheduler would plan stops for a pending node, but the DC does not execute those stops.
+    """
     if (status.attributes.get("join"), status.attributes.get("expected")) != ("pending", "member"):
         return status
     return replace(status, attributes={**status.attributes, "join": "member"})

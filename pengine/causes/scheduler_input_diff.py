@@ -81,7 +81,7 @@ def _configuration(before: ClusterState, after: ClusterState) -> Iterator[Change
 
 
 def _restore(before: ClusterState, section: str, name: str, state: ClusterState) -> ClusterState:
-    """Return the state with one node, resource or constraint as it was before."""
+    """Return the cluster state with one node, resource or constraint reverted to its version in `before`."""
     field = _NAMED_BY[section]
     objects = [each for each in getattr(state, section) if getattr(each, field) != name]
     for position, each in enumerate(getattr(before, section)):
@@ -93,7 +93,9 @@ def _restore(before: ClusterState, section: str, name: str, state: ClusterState)
 def _with_object_details(
     before: ClusterState, after: ClusterState, changed: list[tuple[str, str]], change: Change
 ) -> Change:
-    """Return a change of the configuration with the details of the objects that it changed."""
+    """Return a configuration change with details added: the names of the changed objects, or the node and its
+    attribute.
+    """
     event, undo = replace(change.event, objects=tuple(name for _, name in changed[:OBJECTS_MAX])), change.undo
     if len(changed) != 1 or changed[0][0] != "nodes":
         return Change(event, undo)

@@ -35,12 +35,12 @@ class Timeline:
         self._second = self._spent = 0
 
     def wants(self, patch: Patch, at: int) -> bool:
-        """Return whether the state after this patch should be added."""
+        """Return whether the CIB state after this patch should be recorded for root cause tracing."""
         has_budget = at // 1000 != self._second or self._spent < RESOURCES_PER_SECOND
         return has_budget and _may_be_a_cause(patch)
 
     def add(self, state: ClusterState, at: int, document: object) -> None:
-        """Add a scheduler input. The identity of `document` changes whenever the whole CIB has been reloaded."""
+        """Record a scheduler input. `document` is a different object each time that the whole CIB has been reloaded."""
         if self.inputs and at < self.inputs[-1].at:  # the clock was set back
             self.inputs.clear()
             self._document_starts.clear()
@@ -61,7 +61,10 @@ class Timeline:
 
 
 def _may_be_a_cause(patch: Patch) -> bool:
-    """Return False for a patch that only records expected results, as most patches of a failover do."""
+    """Return whether a CIB patch could be the cause of a service interruption.
+
+    It cannot if it only records expected operation results, as most patches of a failover do.
+    """
     for change in patch.changes:
         if change.path == "/cib" and isinstance(change, Modify):
             if any(name == "have-quorum" for name, _ in change.changed):

@@ -177,7 +177,10 @@ def ping_bans(nodes: Sequence[NodeDefinition]) -> Constraints:
 
 
 def _locations(element: Element, resolver: SetReader) -> Iterator[LocationDefinition]:
-    """Yield one definition per top-level rule, each with the lifetime's rules as a further condition."""
+    """Yield one definition for each top-level rule of a location constraint.
+
+    The rules in the constraint's `lifetime` element are added to each as a further condition.
+    """
     lifetime: list[Rule] = [
         parse_rule(resolver.resolve(item), resolver.zone, resolver.resolve)
         for child in element

@@ -14,7 +14,10 @@ class References:
     __slots__ = ("_all", "_changes", "_sections")
 
     def __init__(self, sections: Iterable[Element], changes: ElementChanges | None) -> None:
-        """`sections` is iterated for every lookup, so passing the `cib` element gives its current children."""
+        """Create an index of the elements in the CIB's top-level `sections`.
+
+        `sections` is iterated for every lookup, so passing the `cib` element itself always gives its current children.
+        """
         self._all = sections
         self._changes = changes
         self._sections: dict[Element, tuple[int, dict[str, Element]]] = {}

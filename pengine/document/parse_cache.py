@@ -71,7 +71,10 @@ class ElementChanges:
         self._closers: list[Callable[[], None]] = []
 
     def on_forget(self, forget: Callable[[Element], None], close: Callable[[], None]) -> None:
-        """Register a callback for each element that is removed from the tree, and one for `close`."""
+        """Register a cache's callbacks.
+
+        `forget` is called for each element that is removed from the XML tree, and `close` when this tracker is closed.
+        """
         self._forgetters.append(forget)
         self._closers.append(close)
 
@@ -144,7 +147,10 @@ class PartCache(Generic[T]):
     __slots__ = ("_changes", "_parts", "_read")
 
     def __init__(self, changes: ElementChanges | None, read: Callable[[Element], T]) -> None:
-        """`read` parses an element. If `changes` is None, no patches will follow and nothing is cached."""
+        """Create a cache for the results of `read`, a function that parses an XML element.
+
+        If `changes` is None, no patches will follow and nothing is cached.
+        """
         self._changes = changes
         self._read = read
         self._parts: dict[Element, CachedPart[T]] = {}

@@ -53,7 +53,11 @@ class ResourceReader:
     )
 
     def __init__(self, changes: ElementChanges | None, sets: SetReader, as_run: bool) -> None:
-        """`as_run` selects Pacekeeper's runtime behaviour. See `ClusterState.as_run`."""
+        """Create a parser for the CIB's resources section.
+
+        `as_run` selects the behaviour of a live Pacekeeper cluster where it differs from Pacemaker's (see
+        `ClusterState.as_run`).
+        """
         self._as_run = as_run
         self._changes = changes
         self._sets = sets

@@ -38,12 +38,12 @@ class ServicePart(Struct, frozen=True, array_like=True):
 
     @property
     def primitives(self) -> tuple[str, ...]:
-        """The names under which the operations of this part are recorded."""
+        """The resource names under which the operations of this part of a service appear in the operation history."""
         return self.containers or (self.name,)
 
 
 class Service(Struct, frozen=True):
-    """The availability of a service, which is up if each of its parts runs on some node.
+    """The availability of a service, which is up if each primitive that it needs runs on some node.
 
     Times are in seconds since the epoch.
     """

@@ -117,7 +117,10 @@ class Explanation(msgspec.Struct):
 
     @property
     def decisive_part(self) -> PartView:
-        """The part that best explains why the resource does not run. `parts` must not be empty."""
+        """The explanation of the primitive or instance that best shows why the resource does not run.
+
+        `parts` must not be empty.
+        """
         if starting := [each for each in self.parts if each.verdict == "starts"]:
             return starting[0]
         stopped = [each for each in self.parts if each.destination is None]

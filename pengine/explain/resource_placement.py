@@ -309,7 +309,9 @@ class _Explainer:
         return [why for why in told if why.kind != "required-by-itself"][:1] or told[:1]
 
     def _why_guest_failed(self, resource: Resource) -> list[Reason]:
-        """Return the state of the lost hosts of the guests or containers that a resource runs in."""
+        """Return a reason for each unclean node that hosts a guest node or container in which the resource is
+        running.
+        """
         launchers = (node.connection.launcher for node in resource.found.running_on if node.connection is not None)
         hosts = (host for each in launchers if each is not None for host in each.found.running_on if host.unclean)
         return [state for host in hosts if (state := node_state(self._cluster, host)) is not None]

@@ -38,10 +38,11 @@ Decided = Callable[[], tuple[Cluster, Graph]]
 
 
 def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[Service]:
-    """Return the state of each service, in resource order. The cluster must not have been scheduled yet.
+    """Return the state of each service, in resource order. The scheduler must not have been run on `cluster` yet.
 
-    `decided` is called only if a service is down, and may run the scheduler on this same cluster object. If `dated` is
-    false, `Service.well_at` is not computed, which avoids reading every operation history.
+    The callback `decided` is called only if a service is down, and may run the scheduler on this same cluster object.
+    If `dated` is false, the time when each service was last healthy (`Service.well_at`) is not computed, which avoids
+    reading every operation history.
     """
     failures: dict[str, list[FailedOperation]] = {}
     for failed in cluster.failed_operations:
@@ -107,7 +108,10 @@ def _containers(resource: Resource) -> list[Resource]:
 
 
 def _part_name(primitive: Resource) -> str:
-    """Return the name that interchangeable primitives share. For containers, it is the id of their bundle."""
+    """Return the name that a primitive shares with the equivalent instances of its clone or bundle.
+
+    For a container, this is the id of its bundle.
+    """
     parent = primitive.parent
     return parent.id if parent is not None and parent.kind == BUNDLE else primitive.base_id
 
@@ -188,7 +192,9 @@ class _ServiceStatus:
         )
 
     def _runs_nowhere(self, name: str) -> bool:
-        """Return whether a part is known to be stopped on every node that could run it, with no start pending."""
+        """Return whether a primitive of the service is known to be stopped wherever it could run, with no start
+        pending.
+        """
         instances = [each for each in self._all if _part_name(each) == name]
         if any(each.found.running_on or each.found.start_pending for each in instances):
             return False
@@ -227,7 +233,9 @@ class _ServiceStatus:
         return ""
 
     def _unconnected_hosts(self, *, is_served: bool) -> tuple[str, ...]:
-        """Return the remote nodes that last ran a needed part, and that are neither connected nor known to be lost."""
+        """Return the remote nodes that last ran a primitive of the service and are neither connected nor known to be
+        lost.
+        """
         if is_served:
             confirmed = {_part_name(each) for each, node in self._healthy if not is_connecting(node)}
             return _unique(node.name for each, node in self._healthy if _part_name(each) not in confirmed)
@@ -324,7 +332,10 @@ class _ServiceStatus:
         return min(recent, default=last if last > up or not ups else 0)
 
     def _is_history_complete(self, since: int) -> bool:
-        """Return whether the service cannot have run after `since`. A node's history is erased when it is fenced."""
+        """Return whether the operation history is complete enough to show that the service has not run after `since`.
+
+        It may not be, because a node's history is erased when the node is fenced.
+        """
         if any(each.found.failed and node.online for each in self._all for node in each.found.running_on):
             return True
         return all(
@@ -334,10 +345,10 @@ class _ServiceStatus:
         )
 
     def _last_healthy_at(self) -> int:
-        """Estimate the latest time by which all monitored parts were still confirmed healthy.
+        """Estimate the last time at which monitors had confirmed all of the service's monitored primitives as healthy.
 
-        Monitors repeat at fixed intervals from their first run, and a monitor that exceeded its timeout would have been
-        recorded.
+        The estimate relies on two facts: monitors repeat at fixed intervals from their first run, and a monitor that
+        exceeded its timeout would have been recorded.
         """
         newest: dict[str, int] = {}
         for each, node in self._healthy:
@@ -428,9 +439,10 @@ class _RecoveryForecast:
 
     @cached_property
     def _awaited_connections(self) -> list[str]:
-        """The remote nodes that members are trying to reach, if no other operation explains why a start has not begun.
+        """The remote nodes whose pending connection attempts are delaying the start of resources.
 
-        The DC withholds starts while such a node may be running the same resources.
+        The DC withholds starts while such a node may be running the same resources. The list is empty if another
+        pending operation explains the delay.
         """
         others = (each for each in self._cluster.by_id.values() if not each.is_connection)
         if any(each.found.start_pending or each.found.pending_task in _INTERRUPTING for each in others):
@@ -438,7 +450,9 @@ class _RecoveryForecast:
         return [node.name for node in self._cluster.nodes if is_connecting(node)]
 
     def _unprobed_nodes(self, absent: list[Resource]) -> tuple[str, ...]:
-        """Return the nodes that may be running all the missing parts, because they have not been probed yet."""
+        """Return the nodes that have not been probed yet, and so may be running all the service's `absent`
+        primitives.
+        """
         nodes = [node for node in self._cluster.nodes if node.online or node.pending]
         for each in absent:
             probes = (action for action in each.work.actions_by_task.get("monitor", ()) if not action.interval_ms)

@@ -62,7 +62,7 @@ def _why_blocked(cluster: Cluster, resource: Resource) -> str:
 
 
 def _partner_not_run(resource: Resource, seen: set[str]) -> str:
-    """Return a mandatory colocation primary that cannot run because of an unsupported agent class, or ""."""
+    """Return a resource that this one must be colocated with and whose agent class is unsupported, or "" if none."""
     seen.add(resource.id)
     for colocation in this_with_colocations(resource):
         partner = colocation.primary

@@ -68,11 +68,11 @@ class NodeFacts(msgspec.Struct):
 
 
 class SettledComponent:
-    """A cached component that is already in its desired state.
+    """A cache entry for a component (set of resources linked by constraints) that is already in its desired state.
 
     `by_load` is true if its placement may depend on the number of resources per node. `strength` classifies how the
     loss of a node affects it (see `NEEDS_RESCHEDULING`). `leaving` holds the indices of the nodes on which a clone
-    instance must still stop. `succession` holds the promoted instances and their successors.
+    instance must still stop. `succession` holds the promoted instances and the candidates to replace them.
     """
 
     __slots__ = ("by_load", "component", "heirs", "leaving", "left_out", "strength", "succession")
@@ -112,7 +112,8 @@ class SettledComponent:
         return PartialClone(self.leaving, staying, order, self.heirs, tasks)
 
     def without(self, gone: list[NodeFacts], *, fencing: bool) -> SettledComponent | None:
-        """Return the cache entry updated for unavailable nodes, or None if the component must be rescheduled.
+        """Return this cache entry updated for the loss of the nodes in `gone`, or None if its resources need
+        rescheduling.
 
         `fencing` indicates whether fencing is enabled.
         """
@@ -143,7 +144,10 @@ class SettledComponent:
         )
 
     def released(self, index: int) -> SettledComponent:
-        """Return the cache entry updated for a node on which the stopping instance no longer has a history."""
+        """Return a copy of this cache entry in which the clone instance on node `index` no longer needs to be stopped.
+
+        This applies once the instance's operation history on that node is gone.
+        """
         leaving = self.leaving - {index}
         return SettledComponent(self.component, self.left_out, self.by_load, self.strength, self.succession, leaving)
 
@@ -151,7 +155,10 @@ class SettledComponent:
 def settled_components(
     cluster: Cluster, components: Components, known: dict[str, SettledComponent], nodes: list[NodeFacts]
 ) -> dict[str, SettledComponent]:
-    """Return the components of a completed run that can be cached, by name. Those in `known` are already cached."""
+    """Return new cache entries for the components (sets of linked resources) that needed no actions in a scheduler run.
+
+    The result is keyed by component name. Components in `known` are already cached, and are omitted.
+    """
     if not _may_cache(cluster, components):
         return {}
     uneasy = _uncacheable_components(cluster, components)
@@ -188,7 +195,11 @@ def _placeholders(cluster: Cluster, components: Components, members: list[Resour
 def _node_loss_class(
     component: Component, members: list[Resource], taken: dict[int, int], nodes: list[NodeFacts]
 ) -> int:
-    """Classify how the loss of a node affects a component. `taken` is the placement of its first resource."""
+    """Classify whether a cached set of linked resources must be rescheduled when a node is lost.
+
+    The result is STABLE_PLACEMENT, CLONE_ON_ALL_NODES or NEEDS_RESCHEDULING. `taken` is the placement of the first
+    resource.
+    """
     if all(_has_stable_placement(resource) for resource in members):
         return STABLE_PLACEMENT
     clone = members[0]
@@ -225,7 +236,7 @@ def node_facts(cluster: Cluster) -> list[NodeFacts]:
 
 
 def newly_unavailable_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts] | None:
-    """Return the nodes whose state has changed, or None unless all of them are unavailable cluster nodes.
+    """Return the cluster nodes that have become unavailable between two snapshots, or None after any other node change.
 
     A node that has just joined also gives None, even if it cannot run resources yet, because it needs probes.
     """
@@ -261,7 +272,10 @@ def _has_no_finite_negative_scores(resource: Resource) -> bool:
 
 
 def _may_cache(cluster: Cluster, components: Components) -> bool:
-    """Return whether components may be cached: no cluster setting makes them depend on each other or on time."""
+    """Return whether the cluster settings allow scheduling results to be cached for each set of linked resources.
+
+    They do unless a setting makes those sets depend on each other or on the time.
+    """
     state, options = cluster.state, cluster.options
     return not (
         components.ambiguous
@@ -276,9 +290,10 @@ def _may_cache(cluster: Cluster, components: Components) -> bool:
 
 
 def _uncacheable_components(cluster: Cluster, components: Components) -> set[str] | None:
-    """Return the components that must not be cached because of notices, expiring failures or removed resources.
+    """Return the components (sets of linked resources) whose scheduling results must not be cached.
 
-    Return None if a notice cannot be attributed.
+    These have a scheduler warning, a failure that will expire, or a removed resource. Return None if a warning cannot
+    be attributed to any constraint or resource.
     """
     uneasy: set[str] = set()
     for name in cluster.noted:
@@ -317,5 +332,8 @@ def _recently_failed(cluster: Cluster, timed: set[str]) -> set[str]:
 
 
 def _is_device(resource: Resource) -> bool:
-    """Return whether a resource is or contains a fence device. Every run must know that a device exists."""
+    """Return whether a resource is or contains a fence device.
+
+    Such resources are never skipped, because every scheduler run needs to know whether a fence device exists.
+    """
     return resource.is_fence_device or any(_is_device(child) for child in resource.children)

@@ -73,7 +73,10 @@ class Components:
         return self.all[self._find(owner)] if owner is not None else None
 
     def same_global_constraints(self, other: Components) -> bool:
-        """Return whether both configurations have the same constraints outside any component, such as patterns."""
+        """Return whether both configurations have the same constraints that are not tied to particular resources.
+
+        An example is a constraint with `rsc-pattern`.
+        """
         return _same(
             [item for item, component in self.constraints if component is None],
             [item for item, component in other.constraints if component is None],
@@ -113,7 +116,10 @@ class Components:
                 self._root[second] = first
 
     def _add_constraint(self, constraint: ConstraintDefinition, owners: list[str | None]) -> str | None:
-        """Add a constraint to its component and return the component's name, or None if it has no component."""
+        """Add a constraint to the component (set of linked resources) that contains its resources.
+
+        Return the component's name, or None if there is no such component.
+        """
         known = [owner for owner in owners if owner is not None]
         if not known:
             self.ambiguous = self.ambiguous or not constraint.is_plain

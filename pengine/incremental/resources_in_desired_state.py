@@ -46,9 +46,10 @@ def mark_settled(cluster: Cluster) -> None:
 
 
 def may_skip_settled(cluster: Cluster) -> bool:
-    """Return whether resources may be skipped, because no cluster-wide condition such as quorum loss applies.
+    """Return whether the scheduler may skip the resources that are already in their desired state.
 
-    The result is the same before and after assignment.
+    It may unless a cluster-wide condition such as quorum loss applies. The result is the same before and after
+    resources are assigned to nodes.
     """
     options = cluster.options
     return (
@@ -188,7 +189,11 @@ def _expected_operations(resource: Resource, role: int) -> _Operations | None:
 
 
 def _tasks_of(resting: list[Resource]) -> tuple[str, ...]:
-    """Return the tasks for which skipped clone instances would have had optional actions."""
+    """Return the tasks, such as start and stop, for which a full scheduler run would give these instances optional
+    actions.
+
+    `resting` lists the clone instances that this run skips because they need no actions.
+    """
     if not resting:
         return ()
     promoted = any(one.found.orig_role == PROMOTED for instance in resting for one in instance.children or (instance,))
@@ -250,7 +255,7 @@ def _connect(ties: dict[str, list[str]], left: str, right: str) -> None:
 
 
 def _unsettle_connected(cluster: Cluster, ties: dict[str, list[str]], surplus: set[str]) -> None:
-    """Clear the settled flag of every resource that is connected to a resource that needs actions.
+    """Mark for full scheduling every resource that constraints connect to a resource that needs actions.
 
     A clone with an unused instance has the same effect, because an instance that cannot start may block other starts.
     """

@@ -21,8 +21,9 @@ def capacity_only_decreases(cluster: Cluster) -> bool:
 def capacity_placeholders(
     cluster: Cluster, members: list[Resource], places: list[AssignmentKey]
 ) -> list[SkippedResource] | None:
-    """Return placeholders that reserve capacity for a component's top-level resources, or None if it cannot
-    be skipped.
+    """Return placeholders that reserve node capacity for top-level resources while incremental scheduling skips them.
+
+    Return None if the resources cannot be skipped.
     """
     primaries = _primaries(members)
     if primaries is None or any(one.id in cluster.asked_for_load or one.id in cluster.short_of_room for one in members):

@@ -68,9 +68,9 @@ def assign_resources(cluster: Cluster) -> None:
 def _assign_incrementally(
     cluster: Cluster, assigner: ClusterAssigner, left_out: SkippedResources, ranks: dict[str, AssignmentKey]
 ) -> None:
-    """Assign the resources of an incremental run, adding the load of each skipped resource at its usual turn.
+    """Assign resources to nodes in an incremental scheduler run, and record the placements in `Cluster.taken`.
 
-    Record the placements in `Cluster.taken`.
+    Each skipped resource is added to its nodes' load at the point where a full run would have assigned it.
     """
     nodes = cluster.nodes_by_index
     places = [
@@ -238,7 +238,10 @@ def assign_clone(
 
 
 def _assign_departing(clone: Resource, departure: PartialClone) -> None:
-    """Assign a partially scheduled clone: promote the successors in place, and stop the other instances."""
+    """Assign the instances of a clone that an incremental run must promote or stop.
+
+    Instances that replace a lost promoted instance are promoted on their current node. The others are stopped.
+    """
     if clone.settings.promotable:
         make_unpromoted(clone)
     for instance in clone.children:

@@ -41,7 +41,8 @@ def is_relocated(cluster: Cluster, replica: BundleReplica) -> bool:
 
 
 def postpone_relocated_replicas(cluster: Cluster, bundle: Resource) -> None:
-    """Keep relocated replicas stopped until the other replicas have had a chance to be promoted.
+    """Keep the bundle replicas that move to a new host stopped until the other replicas have had a chance to be
+    promoted.
 
     The controller reruns the scheduler after every start or promotion in a container.
     """
@@ -73,9 +74,10 @@ def _may_become_primary(replica: BundleReplica) -> bool:
 
 
 def count_untracked_containers(cluster: Cluster, clone: Resource) -> int:
-    """Count the containers that could not be stopped and whose instance may be promoted without a record.
+    """Count a bundle's containers that could not be stopped and may hold a promoted instance unknown to the cluster.
 
-    After split brain, one replica can have containers on several hosts, but its node has the history of only one.
+    After split brain, one replica can have containers on several hosts, but the status section has the operation
+    history of only one of them.
     """
     count = 0
     for replica in clone.outermost().replicas if cluster.state.as_run else ():

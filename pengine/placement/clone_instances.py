@@ -289,7 +289,7 @@ def _save_tables(resource: Resource) -> list[Table]:
 
 
 def _restore_tables(cluster: Cluster, resource: Resource, tables: list[Table], position: int = 0) -> int:
-    """Restore the saved score tables of a resource and its descendants, and record the rollback in the ledger."""
+    """Restore the saved node scores of a resource and its descendants, and record that in the log of score changes."""
     record_rollback(cluster, resource, tables[position].scores)
     resource.placement.allowed = tables[position].copy()
     position += 1

@@ -232,10 +232,11 @@ def _with_group_locations(member: Resource, group: Resource) -> list[int]:
 
 
 def _ignores_double_negative(colocation: Colocation, wish: int) -> bool:
-    """Return whether to ignore a dependent's negative score in an anti-colocation.
+    """Return whether to ignore the dependent's negative score for a node when an anti-colocation is applied to the
+    primary.
 
-    The two negatives would otherwise attract the primary to that node. This is wanted only if the dependent has a
-    single usable node, has influence, and outweighs the primary's stickiness.
+    Multiplied by the negative colocation score, it would attract the primary to that node. That attraction is wanted
+    only if the dependent has a single usable node, has influence, and outweighs the primary's stickiness.
     """
     if colocation.primary.settings.stickiness >= -wish or not colocation.has_influence():
         return True

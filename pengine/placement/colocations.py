@@ -144,7 +144,10 @@ def _key(resource: Resource) -> _Key:
 
 
 def _insert(target: list[Colocation], colocation: Colocation, *, primary_side: bool) -> None:
-    """Insert a colocation into a list that is sorted by the other resource, before any equal entries."""
+    """Insert a colocation into a resource's list of colocations, which is sorted by the resource on the other side.
+
+    The new entry goes before any equal ones.
+    """
     key = _key(colocation.primary if primary_side else colocation.dependent)
     for position, other in enumerate(target):
         if key <= _key(other.primary if primary_side else other.dependent):

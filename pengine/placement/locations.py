@@ -152,9 +152,10 @@ def _rule_score(cluster: Cluster, location: Location, rule: Rule, node: Node, at
 
 
 def replica_score(cluster: Cluster, location: Location, node: Node, host: Node) -> int:
-    """Return a constraint's score for a bundle's node on a host. The constraint may name either of them.
+    """Return a location constraint's score for the bundle node `node` when its container runs on `host`.
 
-    A rule sees the attributes of both. `#uname` is the host's name unless the rule mentions a replica.
+    The constraint may name either node, and a rule can test the attributes of both. `#uname` is the host's name unless
+    the rule mentions a replica.
     """
     rule = location.rule
     if rule is None:
@@ -258,7 +259,10 @@ def apply_node_criteria(cluster: Cluster) -> None:
 
 
 def _freeze_remote_nodes(cluster: Cluster) -> None:
-    """Keep active resources from moving to a remote node. The majority fences only the members of this partition."""
+    """Keep active resources from moving to a remote node while this partition is frozen for lack of quorum.
+
+    The partition with quorum fences only this partition's cluster nodes, not remote nodes.
+    """
     for node in cluster.nodes:
         for resource in cluster.resources if node.is_remote_kind and not node.is_guest else ():
             if resource.found.running_on and node not in resource.found.running_on:

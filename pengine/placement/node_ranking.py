@@ -35,7 +35,10 @@ def attribute_for(cluster: Cluster, node: Node, attribute: str, resource: Resour
 
 
 def attribute_values(cluster: Cluster, attribute: str, resource: Resource) -> NodeValues:
-    """Return the result of `attribute_for` for all nodes. Call this only after assignment has begun."""
+    """Return each node's value of a colocation's node attribute (see `attribute_for`).
+
+    Call this only after the assignment of resources to nodes has begun.
+    """
     known = cluster.node_values.get(attribute)
     if known is None:
         values: list[str | None] = []
@@ -264,7 +267,10 @@ def _sort_balanced(nodes: list[Node], scores: list[int], active: Node | None) ->
 
 
 def compare_capacities(left: Node, right: Node) -> int:
-    """Compare two nodes' free capacity. The result is negative if `left` leads in more utilization attributes."""
+    """Compare two nodes' free capacity, one utilization attribute at a time.
+
+    The result is negative if `left` wins more of these comparisons than `right`.
+    """
     points = 0
     for name in left.utilization.keys() | right.utilization.keys():
         mine, theirs = left.utilization.get(name, 0), right.utilization.get(name, 0)

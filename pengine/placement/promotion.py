@@ -239,9 +239,10 @@ def _order_instances(cluster: Cluster, clone: Resource) -> None:
 
 
 def _replica_rank(cluster: Cluster, instance: Resource) -> tuple[bool, bool]:
-    """Return a sort key that takes precedence over the promotion priorities in a bundle.
+    """Return a sort key for choosing which bundle replica to promote. It takes precedence over promotion priorities.
 
-    Relocated replicas come last. A host with an INFINITY preference, which `crm resource move` creates, comes first.
+    Replicas that move to a new host come last. A replica whose host has an INFINITY preference, as `crm resource move`
+    creates, comes first.
     """
     replica = promotable_replica(cluster, instance)
     if replica is None or (host := replica.container.placement.assigned) is None:
@@ -261,9 +262,10 @@ def _compare_promotable(cluster: Cluster, left: Resource, right: Resource, wante
 
 
 def _role_on_assigned_node(cluster: Cluster, instance: Resource) -> int:
-    """Return an instance's current role.
+    """Return a clone instance's current role, for choosing the instances to promote.
 
-    With `as_run`, a moving instance counts as stopped, as its data stays behind.
+    In a live Pacekeeper cluster (`as_run`), an instance that moves to another node counts as stopped, because its data
+    stays behind.
     """
     moves = single_node(instance) not in current_nodes(instance)
     return STOPPED if moves and cluster.state.as_run else role_of(instance, True)

@@ -12,7 +12,10 @@ from pengine.working_set.cluster_model import Cluster, Resource
 
 
 def choose_surplus_instances(cluster: Cluster) -> None:
-    """Mark the least important instances beyond clone-max as removed. Applies only with `ClusterState.as_run`."""
+    """If a clone has more instances than clone-max, mark the least important ones as removed.
+
+    This applies only in a live Pacekeeper cluster (`ClusterState.as_run`).
+    """
     for clone in cluster.resources if cluster.state.as_run else ():
         if clone.kind != CLONE or not clone.anonymous():
             continue

@@ -123,7 +123,9 @@ def _add_needs(resource: Resource, counted: list[Resource], needs: dict[str, int
 
 
 def sort_resources(cluster: Cluster) -> dict[str, AssignmentKey]:
-    """Sort the top-level resources into the assignment order of a placement strategy, and return their ranks."""
+    """Sort the top-level resources into the order in which placement-strategy assigns them, and return their
+    sort keys.
+    """
     indices = list(range(len(cluster.nodes_by_index)))
     global_scores = [node.score for node in cluster.nodes_by_index]
     nodes = sort_nodes(cluster, indices, global_scores, None, cluster.options.placement_strategy)

@@ -416,7 +416,10 @@ def _value_of(block: NameValueBlock, name: str) -> str | None:
 
 
 def _with_value(block: NameValueBlock, set_id: str, name: str, value: str) -> NameValueBlock:
-    """Return a block with one value set. A new name goes into the document's first set, which is last in the block."""
+    """Return a copy of the attribute sets in `block` with `name` set to `value`.
+
+    A new name is added to the set that comes first in the CIB, which is the last one in `block`.
+    """
     position = next(
         (place for place, item in enumerate(block.sets) if any(known == name for known, _ in item.pairs)),
         len(block.sets) - 1,

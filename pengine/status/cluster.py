@@ -25,10 +25,10 @@ def read_cluster(
     departures: dict[str, PartialClone] | None = None,
     confirmed: Collection[str] = (),
 ) -> Cluster:
-    """Return the working data for the cluster's current state, without scheduling anything.
+    """Build the scheduler's model of the cluster's current state, without scheduling anything.
 
-    `departures` lists the clones, by id, of which only some instances are built. `confirmed` lists the primitives that
-    are already known to run with their current parameters.
+    For an incremental run, `departures` selects the only instances to build for some clones, by clone id. `confirmed`
+    lists the primitives that are already known to run with their current parameters.
     """
     cluster = Cluster(state, now)
     if departures is not None:

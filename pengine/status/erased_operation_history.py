@@ -17,12 +17,15 @@ from pengine.working_set.nodes import find_node
 
 
 def is_erased(cluster: Cluster, history: ResourceHistory) -> bool:
-    """Return whether the last role is all that is known about a resource on a node."""
+    """Return whether a resource's operation history on a node was erased, leaving only its last known role."""
     return history.last_role is not None and not history.entries and cluster.state.as_run
 
 
 def with_assumed_result(cluster: Cluster, node: Node, history: ResourceHistory) -> ResourceHistory:
-    """Return an erased history with a synthetic result for its last role, unless a probe will determine the state."""
+    """Add a synthetic start or promote result to an erased operation history, to match the resource's last known role.
+
+    Return the history unchanged if the node is down or a probe will determine the resource's state.
+    """
     is_up = not node.is_known_down if node.is_remote_kind else node.online or node.unclean
     if not is_up or configured_resource(cluster, node, history.id) is not None:
         return history
@@ -51,7 +54,7 @@ def with_assumed_result(cluster: Cluster, node: Node, history: ResourceHistory) 
 
 
 def awaiting_probes(cluster: Cluster) -> Iterator[tuple[Resource, Node]]:
-    """Yield each configured resource that may be active without a history, and its node."""
+    """Yield (resource, node) wherever a configured resource may be active although its operation history was erased."""
     for status in cluster.state.node_status:
         for history in status.resources:
             node = find_node(cluster, status.id, status.name) if is_erased(cluster, history) else None

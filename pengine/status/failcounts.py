@@ -82,7 +82,10 @@ def _is_bundle_container(resource: Resource) -> bool:
 
 
 def _blocked_failure(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry | None) -> bool:
-    """Return whether an operation with an explicit on-fail=block has failed, in `entry` or else in any entry."""
+    """Return whether an operation with an explicit on-fail=block has failed on a node.
+
+    Only the history entry `entry` is checked if it is given, and otherwise the resource's whole history.
+    """
     blocking = [
         operation for operation in resource.definition.operations if operation.attributes.get("on-fail") == "block"
     ]

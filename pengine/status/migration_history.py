@@ -88,7 +88,7 @@ class _Migration:
 
     @property
     def target_is_known(self) -> bool:
-        """Whether the target has any completed result for the resource."""
+        """Whether the migration's target node has any completed operation result for the resource."""
         return any(each.rc != _RC_UNKNOWN for each in self.target_entries)
 
 
@@ -161,10 +161,11 @@ def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, e
 
 
 def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries: Entries) -> None:
-    """Record a possible arrival if a node's history ends with an unresolved migration announcement.
+    """Record that a resource may have migrated to a node, if the node's history ends with a migration announcement.
 
-    A stop or probe that the node ran on its own initiative repeats the announcement's node names. It does not resolve
-    the announcement, because the resource may have arrived afterwards.
+    An announcement is the probe that runs on the target just before a live migration. A stop or probe that the node
+    then ran on its own initiative repeats the announcement's node names. It does not prove that the resource is absent,
+    because the resource may have arrived afterwards.
     """
     if not any(each.migrate_source for each in entries):
         return
@@ -213,10 +214,10 @@ def is_lost(cluster: Cluster, node: Node) -> bool:
 
 
 def _is_up(cluster: Cluster, node: Node) -> bool:
-    """Return whether a node counts as up for the purpose of being a migration's source or target.
+    """Return whether a live migration's source or target node is up.
 
-    A remote or guest node is not `online` until its own history has been read, nor while its connection is being
-    restored. Its recorded membership is used instead, because it depends on neither.
+    For a remote or guest node, the membership recorded in the status section is used instead of `online`. That flag is
+    false until the node's history has been read, and also while its connection is being restored.
     """
     return node.online or (cluster.state.as_run and node.is_remote_kind and node.may_run_something)
 
@@ -276,16 +277,20 @@ def _is_remote_connection(cluster: Cluster, resource: Resource) -> bool:
 
 
 def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target: Node) -> bool:
-    """Return whether to postpone probing a migration target until its lost source is fenced or returns.
+    """Return whether to postpone probing a live migration's target until the lost source node is fenced or returns.
 
-    A probe would overwrite the early stop in the history, which is the only trigger for checking the target again.
+    The target's history ends with an operation that ran while the resource could still arrive. A new probe would
+    overwrite that entry, which is the only trigger for checking the target again.
     """
     there = _entries(cluster, resource, target.name_lower)
     return bool(there) and _is_early(_latest_entry(there), source) and may_be_sending(cluster, source)
 
 
 def _record_unconfirmed(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
-    """Record a possible arrival if the source has moved on from a migration that the target never confirmed."""
+    """Record that a resource may be on a live migration's target, although the target never confirmed its arrival.
+
+    This applies if the source node has completed further operations since its `migrate_to`.
+    """
     target = journey.target
     if journey.resolved or target is None or not _is_up(cluster, target) or not journey.target_is_known:
         return
@@ -294,7 +299,7 @@ def _record_unconfirmed(cluster: Cluster, resource: Resource, journey: _Migratio
 
 
 def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
-    """Unmanage a resource while its migration target is quarantined for a pending reset.
+    """Treat a resource as unmanaged while a fence device may still reset the target node of its live migration.
 
     Such a node may be running the resource, but can be neither probed nor treated as lost.
     """
@@ -313,11 +318,11 @@ def _record_lost_target(cluster: Cluster, resource: Resource, journey: _Migratio
 
 
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
-    """Request the fencing of an offline migration target if the resource may have been sent there.
+    """Request the fencing of an offline node if a resource may have migrated live to it.
 
-    Only fencing can stop the resource on that node, and even a restart on the source must wait for it. No proof of a
-    migration is required if the target is being fenced anyway, or after an early stop, because the source's history may
-    be lost.
+    Only fencing can stop the resource on that node, and even a restart on the source must wait for the fencing. The
+    source's history may be lost, so no record of the migration is required in two cases: the target is being fenced
+    anyway, or its last stop ran before the source could be fenced.
     """
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
@@ -392,12 +397,16 @@ def _latest_entry(entries: Entries) -> HistoryEntry:
 
 
 def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
-    """Return the entries after `reference` on the same node that establish the resource's state."""
+    """Return the history entries after `reference` on the same node that show whether the resource is running there."""
     return [each for each in entries if _establishes_state(each) and compare_entries(each, reference) > 0]
 
 
 def _establishes_state(entry: HistoryEntry) -> bool:
-    """Return whether an entry is a start, stop, migration step, or negative probe, which may have replaced a stop."""
+    """Return whether a history entry shows whether the resource is running.
+
+    That is true of a start, a stop and a migration step. It is also true of a probe that found the resource stopped,
+    whose entry may have overwritten a stop.
+    """
     return entry.task in _CHANGES or _found_nothing(entry)
 
 
@@ -411,9 +420,10 @@ def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
 
 
 def _is_early_stop(entry: HistoryEntry) -> bool:
-    """Return whether a stop ran before the migration source could be fenced.
+    """Return whether a history entry is a stop that ran before the source of a possible live migration could be fenced.
 
-    Such a stop names only the source. Pacemaker's stops may keep node names from an earlier migration, but always both.
+    Such a stop has `migrate_source` but no `migrate_target`. Pacemaker's stops may keep these attributes from an
+    earlier migration, but always both.
     """
     return entry.task == "stop" and bool(entry.migrate_source) and not entry.migrate_target
 
@@ -423,7 +433,9 @@ def _is_early_probe(entry: HistoryEntry) -> bool:
 
 
 def _is_early(entry: HistoryEntry, source: str) -> bool:
-    """Return whether the resource may still have arrived from `source` after this stop or probe."""
+    """Return whether the resource could still have migrated live from `source` to this node after the stop or probe
+    `entry`.
+    """
     return _is_early_stop(entry) or (_is_early_probe(entry) and (entry.migrate_source or "").lower() == source)
 
 

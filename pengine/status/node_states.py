@@ -144,7 +144,11 @@ def _make_pending(node: Node) -> None:
 
 
 def update_remote_state(cluster: Cluster, node: Node) -> None:
-    """Determine whether a remote or guest node is online, from the state of its connection and its launcher."""
+    """Determine whether a remote or guest node is online.
+
+    This depends on its connection resource and, for a guest, on the virtual machine or container resource that hosts
+    it.
+    """
     connection = node.connection
     if connection is None:
         node.online = False

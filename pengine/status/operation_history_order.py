@@ -62,7 +62,7 @@ def compare_transitions(left: HistoryEntry, right: HistoryEntry) -> int | None:
 
 
 def is_self_initiated(entry: HistoryEntry) -> bool:
-    """Return whether a node ran an operation on its own initiative, regardless of operations on other nodes."""
+    """Return whether a node ran an operation without a request from the DC, and so uncoordinated with other nodes."""
     return any(word in (entry.transition_key or "") for word in _SELF_INITIATED)
 
 

@@ -187,7 +187,10 @@ class OperationReader:
         return False
 
     def _is_unresolved_stop(self, entry: HistoryEntry) -> bool:
-        """Return whether a failure is a stop that is not ignored, and no later result shows the resource's state."""
+        """Return whether a failed operation is a stop that still leaves the resource's state unknown.
+
+        That is so unless the failure is ignored or a later result shows the state.
+        """
         if not self.cluster.state.as_run or entry.task != "stop" or self.resource.is_connection:
             return False
         is_last = all(each.call_id <= entry.call_id for each in self.history.entries)

@@ -42,7 +42,10 @@ def read_status(cluster: Cluster) -> None:
 
 
 def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) -> bool:
-    """Read the history of every node that has become readable. Return whether there was any."""
+    """Make one pass over the nodes, and read each unread operation history that can be interpreted by now.
+
+    Return whether any history was read.
+    """
     progress = False
     for status in cluster.state.node_status:
         if status.id is None or status.name is None:
@@ -57,9 +60,10 @@ def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) 
 
 
 def _nesting(node: Node) -> tuple[bool, bool]:
-    """Return a sort key that puts remote nodes before guest nodes, and guest nodes before containers.
+    """Return a sort key for reading node histories: remote nodes, then guest nodes, then bundle containers.
 
-    A guest or container that is read before its host would appear to have a stopped launcher, and be recovered.
+    If a guest or container were read before its host, the resource that runs it would appear stopped, and it would be
+    recovered.
     """
     return node.is_guest, bool(node.status_attributes.get("host"))
 

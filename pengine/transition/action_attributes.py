@@ -104,7 +104,7 @@ def _add_shutdown_lock(described: graph.Action, resource: Resource, action: Acti
 
 
 def _router(action: Action, node: Node) -> str | None:
-    """Return the node through which a remote or guest node is reached."""
+    """Return the cluster node through which an action is sent to a remote or guest node."""
     if not node.is_remote_kind or action.task == "stonith" or node.connection is None:
         return None
     connection = node.connection

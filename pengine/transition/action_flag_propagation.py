@@ -77,7 +77,10 @@ def apply_edge(
     then_flags: int,
     edge: Edge,
 ) -> int:
-    """Apply all ordering flags of an edge. Return a bit mask of CHANGED_FIRST and CHANGED_THEN."""
+    """Update two actions' flags, such as runnable and optional, according to the ordering between them.
+
+    Return a bit mask of CHANGED_FIRST and CHANGED_THEN.
+    """
     changed = 0
     node = then.node
     if edge.marks & FIRST_IMPLIES_SAME_NODE_THEN:
@@ -297,7 +300,10 @@ def _has_node(resource: Resource) -> bool:
 
 
 def _apply_plain(updater: Updater, first: Action, then: Action, flags: int, filters: int, mark: int) -> int:
-    """Apply one ordering flag to the two actions only. `flags` are the effective flags of `first`."""
+    """Update the flags of two ordered actions for one ordering flag, without descending into members or instances.
+
+    `flags` are the effective flags of `first`.
+    """
     first_before, then_before = first.flags, then.flags
     if mark == ASYMMETRIC:
         _apply_asymmetric(first, then)
@@ -335,10 +341,11 @@ def _apply_plain(updater: Updater, first: Action, then: Action, flags: int, filt
 
 
 def _follow_then(first: Action, then: Action, flags: int) -> None:
-    """Propagate the effect of a required action back to the action before it.
+    """If the action `then` is required, update the flags of the action `first` that is ordered before it.
 
-    An optional first action stays optional unless its members' actions are required. If the later action is required
-    because its resource stops, the first resource's start becomes unrunnable, and that makes its stop required.
+    An optional `first` becomes required only if the actions of its group members or clone instances are required. If
+    `then` is required because its resource stops, the first resource's start becomes unrunnable, and that makes its
+    stop required.
     """
     if then.flags & OPTIONAL:
         return

@@ -62,7 +62,10 @@ def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> 
 
 
 def order_replica_probes(cluster: Cluster, bundle: Resource, replica: BundleReplica, node: Node) -> None:
-    """Order a container's probe before the starts of other replicas, and its start before its connection's probe."""
+    """Add the probe orderings of a bundle replica.
+
+    Its container is probed before the other replicas start, and is started before the replica's connection is probed.
+    """
     container = replica.container
     key = operation_key(container.id, "monitor")
     if bundle.settings.clone_node_max == 1 and find_actions_exact(container, key, node):

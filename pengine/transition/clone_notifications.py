@@ -108,7 +108,10 @@ def order_notifications_after_fencing(cluster: Cluster, resource: Resource, stop
 
 
 class _Lists:
-    """The clone instances in each state and with each scheduled task, as (resource id, node) pairs."""
+    """The data for a clone's notifications: its instances, listed by current state and by scheduled task.
+
+    Each entry is a (resource id, node) pair.
+    """
 
     __slots__ = ("by_name",)
 

@@ -87,7 +87,7 @@ class _HistoryCandidates:
 
 
 def _index(resource: Resource, by_name: dict[str, _HistoryCandidates]) -> None:
-    """Add a resource's primitives to the index by history name."""
+    """Add a resource's primitives to `by_name`, keyed by their names in the operation history."""
     if resource.kind == PRIMITIVE:
         if resource.id in by_name:
             by_name[resource.id].add(resource)

@@ -77,9 +77,9 @@ def _group_flags(action: Action, node: Node | None) -> int:
 
 
 def original_task(action: Action) -> str:
-    """Return the instance task that corresponds to a clone's action, such as `start` for `running`.
+    """Return the task of the instances that a clone's pseudo-action stands for, such as `start` for `running`.
 
-    Instances that are groups have their own completion actions, so their task is not translated.
+    If the instances are groups, the task is returned unchanged, because groups have such pseudo-actions themselves.
     """
     if action.original_task is None:
         action.original_task = _original_task(action)

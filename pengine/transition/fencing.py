@@ -91,8 +91,8 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
 def _lacks_only_a_member(cluster: Cluster, node: Node) -> bool:
     """Return whether a remote node's connection has not failed, but no cluster node is available to run it.
 
-    Such a node is fenced after the unclean cluster nodes that are still online. If their fencing fails, they can still
-    connect to it.
+    Such a remote node is fenced only after the unclean cluster nodes that are still online. If fencing those nodes
+    fails, they can still connect to the remote node.
     """
     connection = node.connection
     if not cluster.state.as_run or connection is None:
@@ -124,8 +124,8 @@ def _shutdown_action(cluster: Cluster, node: Node) -> Action:
 def _order_after_probes(cluster: Cluster, shutdown: Action) -> None:
     """Order a node's shutdown after its probes.
 
-    The leave announcement asserts that no resources run on the node except those that it lists, so their state must be
-    known.
+    A node that leaves cleanly reports to its peers exactly which resources it leaves running, so the state of all its
+    resources must be known.
     """
     for action in cluster.actions:
         resource = action.resource
@@ -261,7 +261,10 @@ def fence_guest(cluster: Cluster, node: Node) -> Action:
 
 
 def _order_after_launcher_probes(launcher: Resource, fencing: Action) -> None:
-    """Order a guest's fencing after its launcher's probes. After a refresh, the launcher only appears to be stopped."""
+    """Order a guest node's fencing after the probes of the virtual machine or container resource that hosts it.
+
+    After a resource refresh, that resource appears to be stopped until it has been probed.
+    """
     for probe in launcher.work.actions_by_key.get(operation_key(launcher.id, "monitor"), ()):
         # Skip a probe that waits for a connection, because it may in turn wait for this fencing.
         connection = probe.node.connection if probe.node is not None else None

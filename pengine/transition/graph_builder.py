@@ -96,7 +96,10 @@ class _Builder:
                 self.add_resource(child)
 
     def _add_bundle(self, bundle: Resource) -> None:
-        """Add the actions of a bundle's children. The bundle's own actions are added with the remaining ones."""
+        """Add the actions of a bundle's children to the graph.
+
+        The bundle's own actions are added later, with all remaining actions.
+        """
         if bundle.bundled is not None:
             self.add_resource(bundle.bundled)
         for replica in bundle.replicas:

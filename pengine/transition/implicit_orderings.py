@@ -82,7 +82,8 @@ def _add_for(cluster: Cluster, resource: Resource) -> None:
 def _add_for_bundle(cluster: Cluster, bundle: Resource) -> None:
     """Add a bundle's implicit orderings.
 
-    Each child's own orderings come first, because they must not apply to an action that only a later ordering creates.
+    Those within each child resource are added first, so that they do not apply to actions that the later orderings
+    create.
     """
     for replica in bundle.replicas:
         _add_for(cluster, replica.container)
@@ -227,7 +228,9 @@ def _order_member_with_group(
 
 
 def _marks_of_member(group: Resource, is_first: bool) -> tuple[int, int]:
-    """Return the ordering flags from a group's stop to a member's stop, and from there to the group's `stopped`."""
+    """Return the flags for two orderings: group stop before member stop, and member stop before the group's
+    `stopped`.
+    """
     if group.settings.ordered and is_first:
         return THEN_IMPLIES_FIRST_GRAPHED | ORDERED, FIRST_IMPLIES_THEN
     return THEN_IMPLIES_FIRST_GRAPHED, FIRST_IMPLIES_THEN_GRAPHED

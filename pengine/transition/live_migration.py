@@ -81,10 +81,10 @@ def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -
 
 
 def drop_fallback_stops(cluster: Cluster) -> None:
-    """Drop the stop on the target of each half-finished migration that can be completed.
+    """Drop the fallback stop on the target node of each half-finished live migration that can be completed.
 
-    The orderings may turn such a migration into a stop and a start. The resource is already on the target by then, and
-    must be stopped there too. The stop is created in advance so that it gets all orderings.
+    Orderings can turn such a migration into a stop and a start. The resource is already on the target by then, and must
+    be stopped there too. That fallback stop is always created in advance, so that all orderings apply to it.
     """
     for resource, _, target in cluster.possible_arrivals:
         arrival, stop = first_action(resource, "migrate_from", target), first_action(resource, "stop", target)

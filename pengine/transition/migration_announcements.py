@@ -44,9 +44,9 @@ def with_announcements(graph: Graph) -> Graph:
 
 
 def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
-    """Return the graph with `MAY_ARRIVE_FROM` set on stops and probes that a live migration may still follow.
+    """Return the graph with `MAY_ARRIVE_FROM` set on each stop or probe after which the resource may still migrate in.
 
-    This happens if the source cannot be fenced, for example without quorum.
+    This can happen if the source node of the live migration cannot be fenced, for example without quorum.
     """
     sources = {
         (resource.id, target.name): source

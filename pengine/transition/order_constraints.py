@@ -256,7 +256,10 @@ def _order_between(
     kind: str,
     side: int,
 ) -> None:
-    """Order one resource set before another. For the inverse side, use the inverse actions."""
+    """Order one resource set before another.
+
+    For the reverse direction of a symmetrical constraint, use the opposite actions, such as stop for start.
+    """
     inverse = side == _INVERSE_SIDE
     first_action, then_action = left.action or "start", right.action or "start"
     if inverse:

@@ -94,7 +94,7 @@ def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
 
 
 def _ordered_actions(cluster: Cluster, resource: Resource, key: str) -> list[Action]:
-    """Return the actions to which an ordering that names this key applies."""
+    """Return the actions of a resource that an ordering refers to by the operation key `key`."""
     found = _find_by_task(resource, key)
     return [each for each in found if not is_leftover_stop(cluster, each)] if resource.is_connection else found
 
@@ -108,13 +108,16 @@ def _find_by_task(resource: Resource, key: str) -> list[Action]:
 
 
 def _is_own_key(resource: Resource, key: str) -> bool:
-    """Return whether an operation key already refers to this resource, so that it need not be translated."""
+    """Return whether an operation key already contains this resource's id, so that it need not be rewritten for it."""
     length = len(resource.id)
     return key.startswith("_", length) and key.count("_", length) == 2 and key.startswith(resource.id)
 
 
 def _make_first(cluster: Cluster, resource: Resource, key: str) -> Action | None:
-    """Create the missing first action of an ordering, unless the resource is already stopped or demoted."""
+    """Create the action on the `first` side of an ordering, when it does not exist yet.
+
+    Return None instead for a stop of a stopped resource or a demote of an unpromoted one.
+    """
     _, task, interval_ms = split_key(key)
     role = role_of(resource, True)
     if (role == STOPPED and task == "stop") or (role == UNPROMOTED and task == "demote"):
@@ -173,7 +176,10 @@ class OrderingEngine(Updater):
                 self.update(after.action)
 
     def _evaluate_and_cache(self, then: Action, edge: Edge) -> int:
-        """Evaluate an edge. If it has no effect, mark it to be skipped until one of its actions changes."""
+        """Apply an ordering edge to the flags of its two actions.
+
+        If that changes nothing, mark the edge to be skipped until one of the actions changes.
+        """
         first = edge.action
         before = first.changes.count + then.changes.count
         changed = self._evaluate(then, first, edge)
@@ -287,7 +293,11 @@ def _completion_action(action: Action) -> Action:
 
 
 def drop_invalid_orderings(cluster: Cluster) -> None:
-    """Drop edges from a guest node's actions to its own launcher, and capacity orderings that form a loop."""
+    """Drop orderings that cannot be satisfied.
+
+    These are utilization orderings that form a loop, and orderings of an action on a guest node before an action of the
+    resource that hosts that node.
+    """
     if not cluster.guests and cluster.options.placement_strategy == "default":
         return  # there are no guest nodes and no capacity orderings
     for action in reversed(cluster.actions):
@@ -323,13 +333,18 @@ def _drop_invalid_connection_orderings(cluster: Cluster) -> None:
 
 
 def _is_abandoned_migration(first: Action, then: Action) -> bool:
-    """Return whether a connection waits for a migration step on its node that a stop and a start have replaced."""
+    """Return whether a remote connection's action waits for a live migration step on its node that will not run.
+
+    That happens when the migration has been replaced by a stop and a start.
+    """
     is_abandoned = first.task in ("migrate_to", "migrate_from") and not first.flags & RUNNABLE
     return is_abandoned and first.node is not None and first.node.connection is then.resource
 
 
 def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
-    """Return whether an edge wrongly orders an action on a guest node before an action of that node's launcher."""
+    """Return whether an edge wrongly orders an action on a guest node before an action of the resource hosting that
+    node.
+    """
     node = first.node
     if marks & GUEST_ALLOWED or first.resource is None or node is None or node.connection is None:
         return False

@@ -29,7 +29,10 @@ _PURE = frozenset({IF_ON_SAME_NODE_OR_TARGET, IF_REQUIRED_ON_SAME_NODE})
 
 
 def order_probes(cluster: Cluster) -> None:
-    """Add the orderings that follow probes. Call this after all other edges exist."""
+    """Add the orderings that make other actions wait for probes.
+
+    Call this after all other orderings have been applied.
+    """
     leading = _leading_to_restarts(cluster)
     for resource in cluster.resources:
         _order_probes_of(cluster, resource, leading)
@@ -38,7 +41,10 @@ def order_probes(cluster: Cluster) -> None:
 
 
 def _leading_to_restarts(cluster: Cluster) -> set[int]:
-    """Return the ids of the actions that may lead to a restart. Only these need to be searched from a probe."""
+    """Return the ids of the actions from which a chain of orderings may lead to a resource's restart.
+
+    The search for restarts that must wait for a probe can skip all other actions.
+    """
     waiting: list[Action] = []
     for action in cluster.actions:
         resource = action.resource

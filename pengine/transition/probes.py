@@ -175,9 +175,9 @@ def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
 
 
 def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Return whether a guest node will be up for a probe.
+    """Return whether a guest node will be up, so that a resource can be probed on it.
 
-    If it will not, order the resource's start after the probe or stop of the guest's launcher instead.
+    If it will not be, order the resource's start after the probe or stop of the virtual machine or container instead.
     """
     connection = node.connection
     assert connection is not None

@@ -32,8 +32,8 @@ def order_promotions_after_probes(cluster: Cluster) -> None:
 def _checks(cluster: Cluster, top: Resource, node: Node) -> list[Action]:
     """Return the actions that probe or stop the instances of a clone or bundle on a node.
 
-    A remote or guest node is not probed while it seems to be down or is about to stop. The probes of its connection and
-    its launcher, and the launcher's stop, are therefore included.
+    A remote or guest node is not probed while it seems to be down or is about to stop. The result therefore also
+    includes the probes of its connection, and the probes and stop of the resource that hosts the guest.
     """
     connection = node.connection
     launcher = connection.launcher if connection is not None else None

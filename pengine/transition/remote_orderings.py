@@ -76,10 +76,10 @@ def _order_stop_elsewhere(cluster: Cluster, resource: Resource, node: Node, conn
 
 
 def is_dispensable(first: Action, then: Action, marks: int) -> bool:
-    """Return whether an ordering with a connection is only a preference, which may be dropped to break a loop.
+    """Return whether an ordering that involves a remote connection is optional, and may be dropped to break a loop.
 
-    A resource need not stay where it is until its new node is connected. A connection that migrates live need not wait
-    for operations on its node, because the node stays connected.
+    There are two such cases. A moving resource's stop need not wait until its new node is connected. A connection that
+    migrates live need not wait for operations on its node, because the node stays connected.
     """
     if first.resource is None or then.resource is None or first.resource is then.resource:
         return False
@@ -125,7 +125,10 @@ def is_failed_remote(node: Node) -> bool:
 
 
 def is_probed_before_migration(cluster: Cluster, connection: Resource) -> bool:
-    """Return whether a guest node is connected and about to migrate live. Its probes use the present connection."""
+    """Return whether a guest node is connected and about to migrate live.
+
+    Resources on such a node are probed before the migration, over the existing connection.
+    """
     launcher, owner = connection.launcher, current_node(connection)
     if not cluster.state.as_run or launcher is None or owner is None or connection.found.failed:
         return False

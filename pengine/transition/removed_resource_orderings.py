@@ -21,7 +21,10 @@ _Actions = list[tuple[Resource, Action]]
 
 
 def block_replacements(cluster: Cluster) -> None:
-    """Block the replacement of a removed resource that cannot be stopped. Call this before orderings are applied."""
+    """If a resource was removed from the configuration but cannot be stopped, block the resource that replaces it.
+
+    Call this before orderings are applied.
+    """
     for _, stops, successors in _similar_resources(cluster):
         for removed, stop in stops:
             if stop.flags & RUNNABLE or stop.node is None or not (removed.managed or removed.found.blocked):
@@ -32,9 +35,10 @@ def block_replacements(cluster: Cluster) -> None:
 
 
 def order_after_removed(cluster: Cluster) -> None:
-    """Make possible replacements wait for the stops of removed resources, through one pseudo action per group.
+    """Make resources that may replace a removed resource wait until that resource has stopped.
 
-    Call this after orderings are applied: an action that the stops need must not wait, or the graph has a loop.
+    One pseudo-action is used for each set of resources with the same agent or name. Call this after orderings are
+    applied: an action that the stops depend on must not wait for them, or the graph would have a loop.
     """
     for key, stops, successors in _similar_resources(cluster):
         due = [stop for _, stop in stops if is_due(stop)]
@@ -56,9 +60,11 @@ def is_due(action: Action) -> bool:
 
 
 def _similar_resources(cluster: Cluster) -> list[tuple[str, _Actions, _Actions]]:
-    """Group the stops of removed resources and the probes, starts and promotions of inactive ones by agent and by name.
+    """Match removed resources with inactive resources that may replace them, because they share an agent or name.
 
-    Probes are included because an early probe would find the old resource running and report the new one as started.
+    For each agent or name, return the stops of the removed resources, and the probes, starts and promotions of the
+    inactive ones. Probes are included because an early probe would find the old resource running and report the new one
+    as started.
     """
     stops: dict[str, _Actions] = {}
     for removed in cluster.resources if cluster.state.as_run else ():
@@ -80,7 +86,11 @@ def _group_keys(resource: Resource) -> tuple[str, str]:
 
 
 def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, node: Node) -> bool:
-    """Return whether a resource has the name of a removed one, or the parameters with which that one ran."""
+    """Return whether `resource` appears to be the same service as the resource `removed`, which is no longer
+    configured.
+
+    It does if it has the same name, or the parameters with which the removed resource ran.
+    """
     if resource.base_id == base_name(removed.id):
         return True
     history = cluster.history(removed.id, node.name_lower)

@@ -70,7 +70,9 @@ def _create_group_actions(cluster: Cluster, group: Resource) -> None:
 
 
 def _create_stops(cluster: Cluster, collective: Resource) -> None:
-    """Create only the stop actions of a clone that must stop some instances, or of a group instance within it."""
+    """Create only the stop actions for a clone that must stop some instances, or for one instance of such a cloned
+    group.
+    """
     for part in collective.children:
         if part.work.settled:
             continue

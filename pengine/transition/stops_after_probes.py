@@ -25,9 +25,10 @@ _T = TypeVar("_T")
 
 
 def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[Synapse]:
-    """Return the synapses with probes added as inputs of the stops that depend on their results.
+    """Return the graph's synapses, changed so that each stop waits for the probes whose results may make it
+    unnecessary.
 
-    Only probes that do not themselves wait for a delayed stop are used, so no ordering loop can result.
+    Probes that themselves wait for such a stop are not used, so no ordering loop can result.
     """
     operations = [each for each in cluster.actions if each.flags & IN_GRAPH and not each.flags & PSEUDO]
     probes = [each for each in operations if each.task == "monitor" and not each.interval_ms]
@@ -108,7 +109,10 @@ def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Ac
 
 
 def _activated(resource: Resource | None, key: str, action: Action | None) -> Resource | Action | None:
-    """Return the subject of one side of an ordering, if that side is a start or a promotion."""
+    """Return the top-level resource on one side of an ordering, if that side is a start or promotion.
+
+    If the side is the pseudo-action for `require-all=false` or `clone-min`, return that action. Otherwise return None.
+    """
     if resource is None:
         return action if action is not None and action.required_before else None
     return resource.outermost() if task_of(key) in _ACTIVATIONS else None

@@ -364,7 +364,10 @@ def can_fence(cluster: Cluster, node: Node, through: tuple[Node, ...] = ()) -> b
 
 
 def order_actions(first: Action, then: Action, marks: int) -> bool:
-    """Order `first` before `then`. Return False if no edge was added, as when one with any of these flags exists."""
+    """Order the action `first` before `then`, and return whether a new ordering edge was added.
+
+    None is added if, for example, an edge between them already has any of the ordering flags in `marks`.
+    """
     if marks == 0 or first is then:
         return False
     existing = first.after_marks.get(then.id, 0)
@@ -453,7 +456,7 @@ def is_ancestor(candidate: Resource, resource: Resource) -> bool:
 
 
 def _order_migration(cluster: Cluster, first: Resource, first_task: str, then: Resource, then_task: str) -> None:
-    """Add the equivalent orderings for the case that `then` migrates live instead of stopping and starting."""
+    """Extend an ordering of starts or stops to the migration actions, in case the resource `then` migrates live."""
     if first_task == "start" and then_task == "start":
         marks = ORDERED
         if first.settings.allow_migrate:

@@ -105,7 +105,10 @@ class Action:
         self.changed(structure=True)
 
     def changed(self, *, structure: bool = False) -> None:
-        """Invalidate cached results. Pass `structure` if the action is new or its node or task has changed."""
+        """Invalidate the cached results that depend on this action.
+
+        Set `structure` if the action is new, or if its node or task has changed.
+        """
         if self.resource is None:
             self.changes.count += 1
         else:

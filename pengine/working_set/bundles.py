@@ -95,7 +95,10 @@ def _surplus_offsets(cluster: Cluster, bundle: Resource, definition: BundleDefin
 def _build_surplus_replica(
     cluster: Cluster, bundle: Resource, definition: BundleDefinition, clone: Resource, offset: int
 ) -> None:
-    """Add a replica that must stop. As part of the bundle it keeps its orderings, notifications and timeouts."""
+    """Add a surplus replica to a bundle, so that it is stopped after `replicas` was lowered.
+
+    As part of the bundle, it keeps its orderings, notifications and timeouts.
+    """
     addresses = _addresses(definition, offset + 1)
     address = addresses[offset] if addresses else None
     if f"{bundle.id}-{definition.runtime}-{offset}" in cluster.by_id:
@@ -244,10 +247,10 @@ def _build_primitive(
 def _container_parameters(
     bundle: Resource, definition: BundleDefinition, replica: BundleReplica, addresses: list[str], *, as_run: bool
 ) -> list[tuple[str, str]]:
-    """Return the parameters for a replica's container agent.
+    """Return the parameters for a bundle replica's container agent.
 
-    With `as_run`, the host's executor runs the bundled primitive, so the container needs no authentication key or
-    control port.
+    In a live Pacekeeper cluster (`as_run`), the host's executor runs the bundled primitive, so the container needs no
+    authentication key or control port.
     """
     name = f"{bundle.id}-{replica.offset}"
     has_child = replica.child is not None

@@ -29,7 +29,11 @@ class InstanceActions:
 
 
 class MemberPlaces:
-    """The first active clone instance or member on each node, and the nodes on which any of them was probed."""
+    """A per-node index of a clone's instances or members.
+
+    `active` gives the first one that is active on each node, and `known` holds the nodes on which any of them has been
+    probed.
+    """
 
     __slots__ = ("active", "known")
 

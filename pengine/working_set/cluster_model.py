@@ -346,7 +346,9 @@ class Resource:
         return self.children
 
     def role_object(self) -> Resource:
-        """Return the primitive inside this bundle container, which holds the role, or else the resource itself."""
+        """Return the resource whose role counts: the primitive inside if this is a bundle's container, or else this
+        resource.
+        """
         parent = self.parent
         if parent is not None and parent.kind == BUNDLE:
             for replica in parent.replicas:

@@ -22,7 +22,7 @@ def _index(cluster: Cluster, resource: Resource) -> None:
 def find_resource(cluster: Cluster, identifier: str) -> Resource | None:
     """Return the resource that an id in a constraint refers to.
 
-    The history name of an anonymous clone instance resolves to its clone.
+    If the id is the name of an anonymous clone's instances in the operation history, return the clone.
     """
     resource = cluster.by_id.get(identifier)
     if resource is not None:

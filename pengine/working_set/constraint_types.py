@@ -81,7 +81,10 @@ class Colocation:
         self.explicit = explicit
 
     def has_influence(self, tested: Resource | None = None) -> bool:
-        """Return whether the dependent's node preferences may move the primary, or `tested` if given."""
+        """Return whether the dependent's node preferences may influence where the primary is placed.
+
+        If `tested` is given, that resource is checked instead of the primary.
+        """
         target = tested if tested is not None else self.primary
         if (
             self.dependent.is_connection

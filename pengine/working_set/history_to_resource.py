@@ -34,7 +34,10 @@ def find_history_owner(cluster: Cluster, node: Node, history: ResourceHistory) -
 
 
 def configured_resource(cluster: Cluster, node: Node, name: str) -> Resource | None:
-    """Return the primitive that a history names, unless it was removed or belongs to a bundle's surplus replica."""
+    """Return the configured primitive that has this name in a node's operation history.
+
+    Return None if it was removed from the configuration, or belongs to a bundle replica beyond the configured number.
+    """
     resource = _named_primitive(cluster, node, name)
     if resource is None:
         return None
@@ -45,7 +48,10 @@ def configured_resource(cluster: Cluster, node: Node, name: str) -> Resource | N
 
 
 def _named_primitive(cluster: Cluster, node: Node, name: str) -> Resource | None:
-    """Return the primitive that a history names. For an anonymous clone outside a bundle, this is any instance."""
+    """Return the primitive that has this name in a node's operation history, or None.
+
+    For an anonymous clone outside a bundle, an arbitrary instance is returned.
+    """
     resource = cluster.by_id.get(name)
     if resource is not None and resource.removed and cluster.state.as_run:
         # A leftover outside the bundle must not take the histories of the replicas that are read after it.
@@ -63,7 +69,7 @@ def _named_primitive(cluster: Cluster, node: Node, name: str) -> Resource | None
 
 
 def _bundled_instance(node: Node, name: str) -> Resource | None:
-    """Return the anonymous instance with this name that belongs on a bundle's node."""
+    """Return the anonymous clone instance that runs on the bundle node `node`, if its base name is `name`."""
     container = node.connection.launcher if node.connection is not None else None
     instance = container.role_object() if container is not None else None
     return instance if instance is not None and instance.anonymous() and instance.base_id == name else None
@@ -107,7 +113,9 @@ _NO_INSTANCES: list[Resource] = []
 
 
 def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:
-    """Return the primitive `base` of the first clone instance that is not yet matched to a node."""
+    """Find the first clone instance that is not yet matched to a node, and return its primitive whose base name is
+    `base`.
+    """
     instances = clone.children
     while clone.occupied < len(instances) and first_location(instances[clone.occupied]) is not None:
         clone.occupied += 1
@@ -122,7 +130,10 @@ def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:
 
 
 def _choose_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -> Resource | None:
-    """Choose the anonymous clone instance for a node's history, and return its primitive `base`."""
+    """Choose which instance of an anonymous clone a node's operation history belongs to.
+
+    Return that instance's primitive whose base name is `base`.
+    """
     chosen: Resource | None = None
     taken = False
     for instance in _instances_on(clone, node):
@@ -187,7 +198,10 @@ def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> 
 
 
 def link_removed_launched(cluster: Cluster) -> None:
-    """Link removed resources to their launchers. A launcher may appear only in a history that is read later."""
+    """Link resources that are no longer configured to the container or virtual machine resources that they run in.
+
+    This is a separate step, because the hosting resource may appear only in an operation history that is read later.
+    """
     waiting: list[tuple[Resource, str]] = []
     for resource, container in cluster.removed_launched:
         launcher = cluster.by_id.get(container)

@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 
 
 class PartialClone:
-    """The instances of a partially scheduled clone that must be stopped or promoted.
+    """The instances to stop or promote in a clone whose other instances an incremental scheduler run skips.
 
     `numbers` gives their instance numbers by node index. `staying` lists the nodes that keep an instance, and `heirs`
     lists those of them whose instance is to be promoted. `tasks` are the tasks for which the skipped instances would
@@ -27,7 +27,11 @@ class PartialClone:
         heirs: Collection[int] = (),
         tasks: tuple[str, ...] = (),
     ) -> None:
-        """`leaving` and `staying` are node indices. `order` is the order in which the nodes' histories are read."""
+        """Determine the instance numbers of the clone instances to stop or promote.
+
+        `leaving` and `staying` are the indices of the nodes that lose and keep an instance. Instances are numbered by
+        `order`, the order in which the nodes' histories are read.
+        """
         self.staying = staying
         self.heirs = heirs
         self.tasks = tasks

@@ -389,7 +389,9 @@ def _build_departing(cluster: Cluster, clone: Resource, departure: PartialClone)
 
 
 def _is_complete(instance: Resource) -> bool:
-    """Return whether all members of a clone instance were created, so that other instances can copy it."""
+    """Return whether all members of a clone instance were created, so that further instances can copy their
+    settings.
+    """
     return len(instance.children) == len(instance.definition.children)
 
 
@@ -406,7 +408,10 @@ def _make_anonymous(cluster: Cluster, clone: Resource) -> None:
 
 
 def add_instance(cluster: Cluster, clone: Resource, number: int, twin: Resource | None = None) -> Resource | None:
-    """Add an instance to a clone. Beyond clone-max, it is marked as removed. For `twin`, see `build_resource`."""
+    """Add an instance to a clone, and mark the instance as removed if it exceeds clone-max.
+
+    `twin` is an existing instance whose settings are copied (see `build_resource`).
+    """
     template = next(item for item in clone.definition.children if item.tag in ("primitive", "group"))
     instance = build_resource(cluster, template, clone, number, twin=twin)
     if instance is None:
@@ -466,7 +471,9 @@ def _add_default_entries(cluster: Cluster, resource: Resource) -> None:
 
 
 def _add_below(cluster: Cluster, resource: Resource) -> None:
-    """Add missing nodes to the score tables of a resource and its descendants, unless discovery is exclusive."""
+    """Add any missing nodes to the allowed nodes of a resource and its descendants, unless resource-discovery is
+    exclusive.
+    """
     if resource.placement.exclusive_discovery:
         return
     for child in resource.children:

@@ -156,7 +156,9 @@ def record_rollback(cluster: Cluster, resource: Resource, scores: list[int]) -> 
 
 
 def record_missing_instance(cluster: Cluster, resource: Resource, clone: Resource, constraint: str = "") -> None:
-    """Record that a resource and its descendants cannot run because a clone has no matching instance."""
+    """Record that a resource and its descendants cannot run, because a clone that they need has no matching
+    instance.
+    """
     cluster.ledger.nowhere[resource.id] = (clone.id, constraint)
     for child in resource.children:
         record_missing_instance(cluster, child, clone, constraint)

@@ -19,7 +19,7 @@ class Table(msgspec.Struct):
         return Table(self.scores[:], self.counts[:], self.modes[:])
 
     def grow(self, places: int) -> None:
-        """Extend the table to `places` nodes. The new nodes are not allowed yet."""
+        """Extend the score table to `places` nodes. The resource is not yet allowed to run on the new nodes."""
         while len(self.scores) < places:
             self.scores.append(ABSENT)
             self.counts.append(0)
@@ -27,5 +27,5 @@ class Table(msgspec.Struct):
 
 
 def empty_table(size: int) -> Table:
-    """Return a table for `size` nodes in which no node is allowed."""
+    """Return a score table for `size` nodes that does not allow the resource on any of them."""
     return Table([ABSENT] * size, [0] * size, [PROBE_ALWAYS] * size)

@@ -21,7 +21,7 @@ configuration.
 
 
 class RankingScores(msgspec.Struct):
-    """The scores that determine when a top-level resource is assigned under a placement strategy.
+    """The scores that determine a top-level resource's position in the assignment order under a placement strategy.
 
     `here` is its score on its current node, and `scores` holds its scores by node index. `follows` is true if they
     include the scores of a colocation primary, which are -INFINITY on unavailable nodes.
@@ -38,10 +38,11 @@ class RankingScores(msgspec.Struct):
 
 
 class CapacityClaim(msgspec.Struct):
-    """The effect of a skipped top-level resource on other resources under a placement strategy.
+    """The node capacity used by a top-level resource that an incremental scheduler run skips.
 
-    `used` is its utilization by node index. `primary` is the top-level resource that it is colocated with, which is
-    assigned no later. `load_points` holds the indices of the nodes on which it would wait for `load_stopped`.
+    Under a placement strategy, this affects other resources. `used` is its utilization by node index. `primary` is the
+    top-level resource that it is colocated with, which is never assigned after it. `load_points` holds the indices of
+    the nodes on which it would wait for the `load_stopped` pseudo-action.
     """
 
     standing: RankingScores
@@ -74,7 +75,10 @@ class SkippedResources:
     __slots__ = ("_position", "_waiting", "configured", "crowded")
 
     def __init__(self, left_out: list[SkippedResource], configured: dict[str, int]) -> None:
-        """`configured` gives the position of every top-level resource in the configuration."""
+        """Track the resources in `left_out`, which an incremental scheduler run skips.
+
+        `configured` gives the position of every top-level resource in the configuration.
+        """
         self._waiting = sorted(((resource.place, resource) for resource in left_out), key=_place)
         self._position = 0
         self.configured = configured
@@ -106,7 +110,10 @@ class SkippedResources:
         self._waiting = sorted(((places[one.name], one) for _, one in self._waiting), key=_place)
 
     def apply_load(self, nodes: list[Node], before: AssignmentKey | None) -> None:
-        """Add to the nodes the load of the skipped resources that sort before `before`, or of all if it is None."""
+        """Add skipped resources to the load of their nodes, up to the position `before` in the assignment order.
+
+        If `before` is None, add all of them.
+        """
         while self._position < len(self._waiting):
             place, resource = self._waiting[self._position]
             if before is not None and place >= before:

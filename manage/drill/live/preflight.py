@@ -136,9 +136,9 @@ def readiness(
 
 
 def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: DrillMark) -> tuple[Loss, bool]:
-    """Return the predicted outcome, and whether the drill's standby attribute would take effect.
+    """Predict the outcome of a live drill, and also return whether putting the node in standby would take effect.
 
-    A move or stop is simulated as a change of the CIB rather than as a node failure.
+    A `move` or `stop` drill is simulated as a change of the CIB rather than as a node failure.
     """
     if mark.kind == "reset":
         return present.predict_node_loss(mark.node), True

@@ -8,7 +8,10 @@ from manage.replication.replica_sync_state import Replica
 
 
 class ReplicationWatch:
-    """Compares the replication state with the state before the drill. Resources without evidence are ignored."""
+    """Compares the state of database replication during a live drill with the state before the drill.
+
+    Resources whose earlier replication state is unknown are ignored.
+    """
 
     def __init__(self, before: Sequence[Replica]) -> None:
         self._verified = {
@@ -20,7 +23,7 @@ class ReplicationWatch:
 
     @property
     def is_needed(self) -> bool:
-        """Whether there is any evidence to compare with."""
+        """Whether the replication state of any resource was known before the drill, so that it can be compared."""
         return bool(self._verified or self._histories)
 
     def observe(self, replicas: Sequence[Replica]) -> tuple[str, ...]:

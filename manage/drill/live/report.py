@@ -163,7 +163,10 @@ def report(
 
 
 def _recorded_faults(incidents: Iterable[Incident], kind: Kind) -> Iterator[str]:
-    """Yield the faults that polling can miss, such as a node that hangs during its stop and is not fenced."""
+    """Yield the faults in the recorded incidents that the drill's own status polling can miss.
+
+    An example is a node that hangs during its stop and is not fenced.
+    """
     faults: set[str] = {Code.OPERATION_FAILED, Code.MULTIPLY_ACTIVE, Code.QUORUM_LOST}
     if kind != "reset":
         faults.add(Code.NODE_LOST)
@@ -173,7 +176,10 @@ def _recorded_faults(incidents: Iterable[Incident], kind: Kind) -> Iterator[str]
 
 
 def _sum_downtimes(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> tuple[Downtime, Downtime]:
-    """Return the total downtime of the failover and of the failback. An outage counts where it was detected."""
+    """Return the total downtime of the failover and of the failback.
+
+    Each outage is counted in the phase in which it was detected.
+    """
     sums = [[0, 0], [0, 0]]
     for each in outages:
         is_back = bool(turned_at) and (each.down_at or each.well_at) >= turned_at
@@ -247,7 +253,8 @@ def _timeline(steps: Iterable[Step]) -> list[str]:
 def _downtimes(told: Report, row: ServiceRow) -> list[str]:
     """Return a service's formatted downtime for the failover and for the failback.
 
-    A client's measurement takes precedence, unless a standby may have answered while there was no primary.
+    The downtime that a client probe measured takes precedence over the cluster's figure, unless a standby instance may
+    have answered the probe while there was no primary.
     """
     asked = [each for each in told.clients if each.service == row.service and not each.is_any_replica]
     figures = []

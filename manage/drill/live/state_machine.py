@@ -76,7 +76,8 @@ class Observation(Struct, frozen=True, kw_only=True):
 class DrillStateMachine:
     """Tracks the progress of a live drill and decides its next actions.
 
-    The node is taken out of service at most once, and only while the drill's rollback mark is in the CIB.
+    The target node is taken out of service at most once, and only while the CIB contains the record that is needed to
+    roll the drill back.
     """
 
     def __init__(self, mark: DrillMark, foretold_ms: int, now: int) -> None:

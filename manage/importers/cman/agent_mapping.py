@@ -30,7 +30,8 @@ _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 class Counterpart(Struct):
     """The agent and parameters that replace an rgmanager resource.
 
-    `claim` describes the managed object, such as an address, and is used to detect conflicts between services.
+    `claim` identifies what the resource controls, such as an IP address, and is used to detect two services that
+    control the same thing.
     """
 
     agent: str

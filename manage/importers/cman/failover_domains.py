@@ -28,9 +28,10 @@ class Domain(Struct, frozen=True):
         return is_ranked or (not self.is_restricted and 0 < len(self.ranks) < node_count)
 
     def scores(self, resource_count: int) -> dict[str, int]:
-        """Return the location score of each node.
+        """Return each node's location score for a service in this failover domain.
 
-        Membership of the domain always outweighs stickiness. A higher rank does so only with failback.
+        The score for being in the domain always outweighs stickiness. The extra score for a higher rank outweighs
+        stickiness only if failback is enabled.
         """
         pull = max(_PULL, STICKINESS * (resource_count + 1))
         if self.is_restricted and not any(self.ranks.values()):

@@ -244,7 +244,11 @@ def _note_different_nodename(use: _DeviceEntry, node: str, builder: ProposalBuil
 
 
 def _complete_reservation(use: _DeviceEntry, node_number: int, builder: ProposalBuilder) -> None:
-    """Supply the fence_scsi key that cman provided, and ask the user for the disk list that clvmd provided."""
+    """Complete the parameters of a fence_scsi device.
+
+    Set the reservation key, which used to come from cman, and ask the user to supply the disk list, which used to come
+    from clvmd.
+    """
     use.parameters.setdefault("key", f"{node_number:x}")
     if "devices" not in use.parameters:
         text = (

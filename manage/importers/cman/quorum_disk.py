@@ -106,9 +106,10 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
 
 
 def _check(heuristic: Tag, patience_s: int, builder: ProposalBuilder) -> str:
-    """Add a clone that runs a heuristic, and return the node attribute that it sets.
+    """Add a clone that runs a qdiskd heuristic, and return the node attribute that holds the result.
 
-    A heuristic without `tko` may fail for `patience_s` seconds before the attribute changes.
+    If the heuristic sets no `tko` (tolerated failures), it may fail for `patience_s` seconds before the attribute
+    changes.
     """
     program, name = heuristic.needed("program"), builder.new_id("heuristic")
     interval_s = heuristic.seconds("interval") or _HEURISTIC_INTERVAL_S

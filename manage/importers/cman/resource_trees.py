@@ -22,7 +22,11 @@ Definitions = dict[tuple[str, str], Tag]
 
 @dataclass(eq=False)
 class Resource:
-    """A node in a service's resource tree. `use` is its element; `tag` is the definition, which differs for a `ref`."""
+    """One resource in an rgmanager service's resource tree.
+
+    `use` is its XML element in the tree. `tag` is the element that defines it, which is a different one if the resource
+    is included with `ref`.
+    """
 
     use: Tag
     tag: Tag
@@ -37,7 +41,10 @@ class Resource:
 
     @property
     def head(self) -> Resource:
-        """The root of the resource's recovery unit: its independent or non-critical subtree, or else the service."""
+        """The root of the subtree that rgmanager recovers together with this resource.
+
+        This is the enclosing independent or non-critical subtree, or else the whole service.
+        """
         return self if self.subtree or self.parent is None else self.parent.head
 
     @property

@@ -78,7 +78,7 @@ def convert_services(
 
 
 def _keep_unsafe_services_stopped(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
-    """Keep services stopped that could corrupt data without fencing, or that used the drbd init script."""
+    """Import a service as stopped if it could corrupt data without fencing, or if it used the drbd init script."""
     has_drbd = any(member.resource.tag.name == "drbd" for service in services for member in service.members)
     for service in services:
         for member in [each for each in service.members if has_drbd and each.counterpart.agent == "service:drbd"]:
@@ -138,7 +138,10 @@ def _have_disjoint_domains(one: _Service, two: _Service) -> bool:
 
 
 def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member]]]:
-    """Return the services that use each managed object. Raises NotImported if two of them would conflict."""
+    """Map each thing that a resource controls, such as an IP address or a mount, to the services that use it.
+
+    Raises NotImported if two services would conflict.
+    """
     holders: dict[str, list[tuple[_Service, _Member]]] = {}
     for service in services:
         for member in {member.counterpart.claim: member for member in service.members}.values():
@@ -170,9 +173,11 @@ def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
 
 
 def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: ProposalBuilder) -> set[str]:
-    """Return the claims of the mounts that become clones.
+    """Decide which shared filesystems become clones instead of group members, and return their identifying `claim`
+    keys.
 
-    A clone starts before its services, so a mount that depends on a service member stays in the group if possible.
+    A clone starts before the services that use it, so a mount that depends on another resource of its service stays in
+    the group if possible.
     """
     mounts = [its[0][1] for its in holders.values() if its[0][1].counterpart.is_shared]
     cloned: set[str] = set()
@@ -351,9 +356,10 @@ def _keep_on(resource: str, nodes: list[str], options: str, builder: ProposalBui
 
 
 def _order_subtrees(members: list[_Member], builder: ProposalBuilder) -> None:
-    """Add order constraints that preserve the start order across subtrees.
+    """Add order constraints that preserve rgmanager's start order between the subtrees of a service.
 
-    A subtree restarts with the earlier members of its parent. Its own restart does not affect resources outside it.
+    A subtree is restarted when an earlier resource of its parent restarts. Restarting the subtree does not affect
+    resources outside it.
     """
     latest: dict[Resource, _Member] = {}
     for before, member in pairwise(members):

@@ -100,9 +100,10 @@ class Tag:
 
 
 def new_builder(node_names: Iterable[str], local_nodes: Iterable[str]) -> ProposalBuilder:
-    """Create a builder that reserves only node names and crm keywords.
+    """Create the builder for a cluster.conf import.
 
-    The same file therefore always produces the same IDs, and a second import is rejected as a conflict.
+    Its generated IDs avoid only node names and crm keywords, and not the IDs in the CIB. The same file therefore always
+    produces the same IDs, and a second import is rejected as a conflict.
     """
     return ProposalBuilder(_to_id, (*node_names, *_CRM_KEYWORDS), local_nodes)
 

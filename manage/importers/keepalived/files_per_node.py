@@ -98,8 +98,10 @@ def _named_ids(source: Source) -> list[str]:
 
 
 def _ids(source: Source, nodes: Sequence[str], remarks: list[PreviewNote]) -> dict[str, str]:
-    """Return each node's config-id: its name, or an ID from the `@` conditions if they match no node
-    (keepalived -i).
+    """Return each node's keepalived config-id (`keepalived -i`), which selects the `@ID` lines that apply to the node.
+
+    Normally this is the node's short name. If no `@ID` in the file matches a node name, the IDs are assigned to the
+    nodes in order.
     """
     named = _named_ids(source)
     if not named or any(short_name(node) in named for node in nodes):

@@ -57,7 +57,10 @@ def marker(service: Service, group: str, objects: ResourceBuilder) -> str:
 
 
 def alert(service: Service, group: str, members: Sequence[str], placement: Placement, objects: ResourceBuilder) -> None:
-    """Add the alert, its program and its sudoers file. `members` lists the group members up to the marker."""
+    """Add a cluster alert that runs a service's keepalived notify scripts, with its wrapper program and sudoers file.
+
+    `members` lists the group's resources up to the Dummy resource that shows that all virtual IPs are up.
+    """
     path = f"{HOME}/notify-{group}"
     objects.lines.append(f"alert {objects.new_id(f'notify-{group}')} {path} meta timeout=300s select resources")
     events = f"start:{members[-1]} | stop:{members[0]} | start:track-* | stop:track-*"
@@ -99,7 +102,10 @@ def _marker(group: str) -> str:
 
 
 def _scripts(service: Service, node: str) -> list[tuple[tuple[str, str], int, dict[str, Command]]]:
-    """Return the (type, name), priority and notify scripts of each of a service's instances and its sync group."""
+    """Return the notify scripts of each of a service's VRRP instances on a node, and of its sync group.
+
+    Each item is ((type, name), priority, scripts).
+    """
     found = [(("INSTANCE", each.name), each.priority, each.notify) for each in service.instances_on(node)]
     group = service.groups.get(node)
     return found + ([(("GROUP", group.name), 0, group.notify)] if group else [])

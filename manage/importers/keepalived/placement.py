@@ -33,7 +33,10 @@ _Key = tuple[str, str, int]
 
 
 class Placement:
-    """Generates the placement constraints of all services, which share the clones that run tracked checks."""
+    """Generates the placement constraints for all services imported from keepalived.
+
+    The clones that run keepalived's health checks (track_script and the like) are shared between the services.
+    """
 
     def __init__(self, services: Sequence[Service], objects: ResourceBuilder) -> None:
         self._objects = objects
@@ -162,9 +165,9 @@ class Placement:
             objects.lines.append(f"order {name} Optional: {self._clones[key]} {group} symmetrical=false")
 
     def _rules(self, key: _Key, weight: int, reverse: bool) -> Iterator[tuple[str, str]]:
-        """Yield mutually exclusive (score, expression) rules for a check.
+        """Yield the location rules that apply a keepalived health check's weight, as (score, expression) pairs.
 
-        A check without a result is treated as failed.
+        The rules are mutually exclusive. A check without a result is treated as failed.
         """
         name = self._attributes[key]
         if not weight:
@@ -182,7 +185,12 @@ class Placement:
     def _preemption_rules(
         self, service: Service, key: _Key, by_node: dict[str, Tracked], stays: int
     ) -> list[tuple[str, str]]:
-        """Return a rule that cancels stickiness when a failed check drops a nopreempt node below a preempting node."""
+        """Return a location rule, if needed, that moves a service off a `nopreempt` node when a health check fails
+        there.
+
+        The rule cancels stickiness. It is needed if the failure lowers that node's VRRP priority below the priority of
+        a node that preempts.
+        """
         best = _best(service)
         others = [_effective(service, node) for node in service.nodes if _preempts(service, node)]
         each = by_node.get(best)
@@ -254,7 +262,10 @@ def _effective(service: Service, node: str) -> int:
 
 
 def _ranks(service: Service) -> dict[str, int]:
-    """Return each node's tie-breaking rank: the number of later nodes with the same priority."""
+    """Return a rank for each node that breaks ties in VRRP priority in favour of the node listed first.
+
+    The rank is the number of later nodes with the same priority.
+    """
     priorities = [_effective(service, node) for node in service.nodes]
     return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(service.nodes)}
 
@@ -264,7 +275,10 @@ def _is_owner(service: Service, node: str) -> bool:
 
 
 def _owner_priority(service: Service) -> int:
-    """Return a priority for the address owner that no other node can reach through weights, as in keepalived."""
+    """Return the priority to give the VRRP address owner, which always wins in keepalived.
+
+    It is high enough that no other node can reach it through the weights of health checks.
+    """
     return max([OWNER, *(_effective(service, node) + 1 for node in service.nodes if not _is_owner(service, node))])
 
 
@@ -280,7 +294,10 @@ def _preempts(service: Service, node: str) -> bool:
 
 
 def _stays(service: Service) -> bool:
-    """Return whether a service does not fail back. Stickiness is global, so the preferred node's nopreempt decides."""
+    """Return whether a service stays where it is, instead of failing back, when its preferred node returns.
+
+    Stickiness cannot be set per node, so the `nopreempt` setting of the preferred node decides.
+    """
     return not _preempts(service, _best(service))
 
 

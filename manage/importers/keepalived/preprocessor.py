@@ -46,7 +46,10 @@ class Line(Struct, frozen=True):
 
 
 class Reader:
-    """Preprocesses a keepalived.conf for one config-id. `ids` collects the IDs seen in `@` conditions."""
+    """Preprocesses a keepalived.conf as one node sees it, given that node's config-id (`keepalived -i`).
+
+    `ids` collects the IDs that appear in conditional `@ID` lines.
+    """
 
     def __init__(self, source: Source, config_id: str, remarks: list[PreviewNote]) -> None:
         self.ids: dict[str, None] = {}
@@ -138,9 +141,9 @@ class Reader:
         return filled
 
     def _original_directory(self, place: Place) -> str:
-        """Return a file's directory on its original node.
+        """Return the directory in which a keepalived configuration file was located on the node that it came from.
 
-        Files outside /etc are assumed to be copies of /etc/keepalived.
+        Files outside /etc are assumed to have been copied from /etc/keepalived.
         """
         directory = os.path.dirname(os.path.abspath(place.file))
         if not self._is_copy or not directory.startswith(self._directory):

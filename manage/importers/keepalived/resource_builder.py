@@ -26,7 +26,8 @@ class ResourceBuilder(ProposalBuilder):
     def primitive(self, name: str, agent: str, by_node: Mapping[str, Mapping[str, str]], operations: str) -> str:
         """Add a primitive for a built-in agent and return its ID.
 
-        Values that differ from the first node's get a rule.
+        `by_node` gives the parameters for each node. Values that differ from those of the first node go into parameter
+        sets with a rule for their node.
         """
         identifier = self.new_id(name)
         usual = next(iter(by_node.values()))

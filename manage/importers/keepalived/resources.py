@@ -37,7 +37,10 @@ def own_interfaces(instance: Instance) -> dict[str, dict[str, str]]:
 
 
 def require_interface(node: str, name: str, objects: ResourceBuilder) -> None:
-    """Require an interface to exist on a node. This also catches many files assigned to the wrong node."""
+    """Add a preflight check that a network interface exists on a node.
+
+    The check often also reveals that a keepalived.conf was assigned to the wrong node.
+    """
     objects.require(node, f"test -e /sys/class/net/{shlex.quote(name)}", f"there is no interface {name}")
 
 

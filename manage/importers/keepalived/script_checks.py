@@ -28,7 +28,10 @@ NOTIFY_SCRIPT_ADVICE = "remove that command, and use a vrrp_script without a wei
 
 
 def only_checks_keepalived(place: Place, command: str) -> bool:
-    """Return whether a check only tests that keepalived is running. Raises NotImported if it tests that and more."""
+    """Return whether a health check's command does nothing but test that keepalived is running.
+
+    Raises NotImported if the command combines that test with others.
+    """
     if not _NAMED.search(_NAMESAKE.sub("", command)):
         return False
     is_single = not re.search(r"&&|\|\||;", _VERDICT.sub("", command))
@@ -44,9 +47,10 @@ def only_checks_keepalived(place: Place, command: str) -> bool:
 def require_script(
     node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: ResourceBuilder
 ) -> None:
-    """Add preflight checks that a script and its user exist, and that it does not start or stop keepalived.
+    """Add preflight checks that a script and its user exist, and that the script does not start or stop keepalived.
 
-    `advice` describes the fix for such a script. Raises NotImported if the command line itself does so.
+    `advice` describes how to fix a script that does. Raises NotImported if the configured command line itself starts or
+    stops keepalived.
     """
     switches = f"stops or starts keepalived, which would either have no effect or cause an address conflict: {advice}"
     if re.search(_SWITCHES, " ".join(words)):

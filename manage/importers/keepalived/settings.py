@@ -71,7 +71,10 @@ class Check(Struct, frozen=True):
 
 
 class Tracked(Struct, frozen=True):
-    """An instance's use of a check. Weight 0 makes the check mandatory; None is a tracked file's default weight."""
+    """A health check that a VRRP instance tracks, with its weight.
+
+    Weight 0 means that the check must pass. None selects the default weight of a tracked file.
+    """
 
     place: Place
     check: Check
@@ -492,7 +495,9 @@ class Settings:
 
 
 def _preferences(statements: list[Statement]) -> dict[int, int]:
-    """Assign preferences to unnumbered routing rules, keyed by `id(statement)`. Static rules also consume numbers."""
+    """Assign a preference number to each routing rule that has none, and return the numbers keyed by `id(statement)`.
+    keepalived's static rules also use up numbers.
+    """
     blocks = (each for top in statements for each in (top, *(top.block or ())))
     rules = (line for each in blocks if each.keyword in ("static_rules", "virtual_rules") for line in each.inner)
     by_family: dict[bool, list[Statement]] = {}
@@ -520,7 +525,9 @@ def link_of(place: Place, interface: str) -> Tracked:
 
 
 def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:
-    """Return `usual` with the `weight N [reverse]` clause that starts at word `at` of the statement."""
+    """Parse the `weight N [reverse]` clause at word index `at` of a statement, and apply it to the tracked check
+    `usual`.
+    """
     words = statement.words[at:]
     if words[0] != "weight" or words[2:] not in ([], ["reverse"], ["noreverse"], ["no_reverse"]):
         raise statement.error("one name per line, optionally followed by 'weight NUMBER' and 'reverse'")

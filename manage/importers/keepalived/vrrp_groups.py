@@ -63,8 +63,9 @@ def services(machines: dict[str, Settings], remarks: list[PreviewNote]) -> list[
 
 
 def _routers(machines: dict[str, Settings], remarks: list[PreviewNote]) -> list[Router]:
-    """Match instances across nodes mainly by address, since names can differ and router IDs can repeat on
-    other links.
+    """Determine which VRRP instances on different nodes form the same virtual router.
+
+    They are matched mainly by virtual IP, since instance names can differ and router IDs can be reused on other links.
     """
     routers: list[Router] = []
     known: dict[str | tuple[int, str], Router] = {}

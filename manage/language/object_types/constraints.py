@@ -65,7 +65,11 @@ def _write_member(writer: Writer, member: ConstraintMember) -> str:
 
 
 def _write_resource_sets(writer: Writer, sets: tuple[ResourceSet, ...], ambiguous: int) -> str:
-    """Format resource sets, with `_rsc_set_` if they would look like a simple constraint of `ambiguous` resources."""
+    """Format a constraint's resource sets in crm syntax.
+
+    The word `_rsc_set_` is put first if the result would otherwise be read as a constraint without sets. `ambiguous` is
+    the number of resources in such a constraint.
+    """
     words: list[str] = []
     if all(map(_is_plain, sets)) and sum(len(content.members) for content in sets) == ambiguous:
         words.append("_rsc_set_")
@@ -98,7 +102,11 @@ class _Resources(Row[_Constraint]):
     tags = ("resource_set",)
 
     def __init__(self, names: tuple[str, ...], mark: str, *options: _Option) -> None:
-        """`names` lists the XML attributes that hold resources. `mark` is their qualifier: `role` or `action`."""
+        """Create the converter for a constraint's resources.
+
+        `names` lists the XML attributes that hold resource IDs. `mark` is what may qualify a resource: `role` or
+        `action`.
+        """
         self.field, self._mark = "members", mark
         self._members = [(name, f"{name}-{mark}") for name in names]
         self._options = {option.name.replace("-", "_"): option for option in options}

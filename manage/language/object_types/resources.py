@@ -88,7 +88,10 @@ OPERATION = _Operation()
 
 
 class _Operations(Kind[Operations]):
-    """Converts a resource's `operations` element. The keyword is written only with an ID or a reference."""
+    """Converts a resource's `operations` element between XML and crm syntax.
+
+    The `operations` keyword is written only if the element has an ID or a reference.
+    """
 
     type, symbols, tags = Operations, ("operations",), ("operations",)
 
@@ -120,7 +123,10 @@ class _Operations(Kind[Operations]):
 
 
 class _ResourceParts(Parts[Primitive]):
-    """The attribute sets and operations of a primitive. All operations are collected at the position of the first."""
+    """Converts the attribute sets and operations of a primitive.
+
+    All `op` clauses are grouped at the position of the first one.
+    """
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         parts: list[AttributeSet | Operations] = []

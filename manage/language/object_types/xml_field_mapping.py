@@ -48,7 +48,10 @@ class Attribute(Row[Thing]):
     """A field that maps to an XML attribute, which is omitted if empty. Subclasses add the crm syntax."""
 
     def __init__(self, field: str, name: str = "", *, terminal: str = "") -> None:
-        """`name` is the XML attribute, by default the field name with dashes. `terminal` is its grammar terminal."""
+        """Map the object's `field` to the XML attribute `name`, which defaults to the field name with dashes.
+
+        `terminal` is the grammar terminal of its value in crm syntax.
+        """
         self.field, self.name, self.terminal = field, name or field.replace("_", "-"), terminal
         self.attributes = (self.name,)
 
@@ -151,7 +154,10 @@ DESCRIPTION: Row[Any] = Setting("description", terminal="DESCRIPTION")
 
 
 class Table(Kind[Thing]):
-    """An object converter that is defined by one row per field. Row order determines the output order."""
+    """Converts an object between crm syntax and XML, using one `Row` converter for each of its fields.
+
+    The order of the rows determines the output order.
+    """
 
     def __init__(
         self,
@@ -166,10 +172,11 @@ class Table(Kind[Thing]):
         needs: Callable[[Thing], object] | None = None,
         first: tuple[str, ...] = (),
     ) -> None:
-        """Define a type whose `line` rows follow the keyword and whose `below` rows go on continuation lines.
+        """Define how one type of configuration object is converted between crm syntax and XML.
 
-        `symbols` lists its grammar rules, by default the keyword. `needs` tests whether crm syntax can express an
-        object. `first` lists the fields to parse first, so that their errors are reported first.
+        The fields in `line` are written on the same line as the keyword, and those in `below` on continuation lines.
+        `symbols` lists the type's grammar rules, by default the keyword. `needs` tests whether crm syntax can express
+        an object. `first` lists the fields to parse first, so that their errors are reported first.
         """
         self.type, self.symbols, self.tags, self.variant = type_, symbols or (keyword,), (tag,), variant
         self._keyword, self._line, self._below, self._needs = keyword, line, below, needs
