@@ -31,7 +31,7 @@ class Right(Enum):
 
     YES = "yes"
     NO = "no"
-    LISTS = "lists"
+    LISTS = "per ACL"
     """Allowed as far as the user's ACL permits, or fully if ACLs are disabled."""
     OWN = "own"
     """Allowed only for the user's own files and processes."""
