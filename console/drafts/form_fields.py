@@ -38,7 +38,7 @@ class Field(Struct):
     label: str
     value: str = ""
     kind: str = "string"
-    """A `Setting` type, or one of `secret`, `name`, `resource`, `resource_forms` and `node`."""
+    """A `Setting` type, or one of `secret`, `name`, `resource`, `resources` and `node`."""
     default: str = ""
     """The default value, which is displayed as a hint and never saved."""
     about: str = ""

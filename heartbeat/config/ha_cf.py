@@ -350,7 +350,7 @@ class _Parser:
             expected = f"more than keepalive, which is {keepalive}ms"
             self.report("error", self._line("deadtime", "keepalive"), "deadtime: too short", f"{deadtime}ms", expected)
         elif (given := draft.durations.get("warntime", warntime)) != warntime:
-            text = f"warntime: out of range, {warntime}ms is used instead"
+            text = f"warntime: out of range, {warntime}ms is used"
             expected = f"between keepalive ({keepalive}ms) and deadtime ({deadtime}ms)"
             self.report("warning", self._line("warntime"), text, f"{given}ms", expected)
         elif deadtime < 3 * keepalive:

@@ -24,13 +24,13 @@ LISTS = """<acls>
 
 SAY = """
 import asyncio, sys
-from ipc import unix
+from ipc.transport import unix_sockets
 from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach
 from lrmd.messages import *
 import msgspec
 async def main(socket, message):
-    connection = await unix.connect(getattr(NodeDirectories.from_environment(), socket))
+    connection = await unix_sockets.connect(getattr(NodeDirectories.from_environment(), socket))
     connection.send(msgspec.msgpack.encode(message))
     answer = msgspec.msgpack.decode(await connection.receive())
     print(answer)

@@ -190,7 +190,11 @@ def test_member_leaving_a_group_keeps_its_dependencies(cib: Path) -> None:
         "order after-b Mandatory: c b",
         "rsc_ticket site-b T: b",
     }
-    for stays in ("order later stays with g", "colocation near stays with g", "location lt stays with tag t"):
+    for stays in (
+        "order later still refers to g",
+        "colocation near still refers to g",
+        "location lt still refers to tag t",
+    ):
         assert f"{stays} and no longer applies to b" in ran.err
     assert not [each for each in plan_of(cib.read_bytes()) if each.startswith("will start b")]  # no ticket
     configure(cib, "modgroup g add b before a")
@@ -207,7 +211,7 @@ def test_text_that_removes_a_member_reports_the_lost_constraints(cib: Path, tmp_
     configure(cib, "group g a b", "rsc_ticket site T: g")
     (tmp_path / "text").write_text(run(cib, "configure show").out.replace("group g a b", "group g a"))
     ran = configure(cib, f"filter 'cat {tmp_path}/text'" if way == "filter" else f"{way} {tmp_path}/text")
-    assert "rsc_ticket site stays with g and no longer applies to b" in ran.err
+    assert "rsc_ticket site still refers to g and no longer applies to b" in ran.err
     assert shown(cib) == {"rsc_ticket site T: g"}
 
 
