@@ -345,7 +345,10 @@ def voteless_nodes(document: Document) -> list[str]:
 
 
 def fenceable_nodes(document: Document) -> list[str]:
-    """Return the nodes that are fenced by devices: members and remote nodes. A guest is stopped instead."""
+    """Return the cluster nodes and remote nodes, which fence devices can fence.
+
+    Guest nodes are excluded, because they are fenced by stopping their resource.
+    """
     members = (node.uname for node in nodes(document) if node.kind == "member")
     return list(dict.fromkeys((*members, *(name for name, one in remote_nodes(document).items() if not one.launcher))))
 
@@ -403,8 +406,8 @@ _LAST_LEVEL = 1_000_000
 def fencing_topology(document: Document) -> tuple[FencingLevel, ...]:
     """Return the fencing levels in document order.
 
-    A level with an invalid index gets the highest index. If it were dropped, one of its devices alone would be accepted
-    as sufficient.
+    A level with an invalid index is kept and given the highest index. If the level were dropped, the success of just
+    one of its devices would count as successful fencing.
     """
     section = document.section("fencing-topology")
     levels: list[FencingLevel] = []

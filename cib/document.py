@@ -27,7 +27,10 @@ class Document(Tree):
 
     @classmethod
     def of(cls, given: Document | bytes, source: str = "the CIB") -> Document:
-        """Parse `given` if it is bytes. Return an existing document without copying it, for read-only use."""
+        """Return `given` as a document, parsing it if it is bytes.
+
+        An existing document is not copied, so treat the result as read-only.
+        """
         return given if isinstance(given, Document) else cls.from_bytes(given, source)
 
     def to_bytes(self) -> bytes:
@@ -93,7 +96,7 @@ class Document(Tree):
 
     @property
     def version(self) -> CibVersion:
-        """The version triple."""
+        """The CIB version: `admin_epoch`, `epoch` and `num_updates`."""
         get = self.root.get
         return _version(get("admin_epoch", "0"), get("epoch", "0"), get("num_updates", "0"))
 
@@ -121,7 +124,10 @@ class Document(Tree):
 
 @lru_cache(256)
 def _version(*numbers: str) -> CibVersion:
-    """Parse a version triple. The result is cached because each change reads the version dozens of times."""
+    """Parse `admin_epoch`, `epoch` and `num_updates` into a CIB version.
+
+    The result is cached because each change reads the version dozens of times.
+    """
     return CibVersion.of(dict(zip(VERSION_ATTRIBUTES, numbers, strict=True)))
 
 

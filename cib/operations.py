@@ -114,9 +114,10 @@ def perform(
 
 
 def seal(document: Document, mark: int, source: CibVersion, *, with_digest: bool = True) -> Patch | None:
-    """Return the patch for all changes since `mark`, when the version was `source`, or None if nothing changed.
+    """Return one patch with all changes since the undo journal position `mark`, or None if nothing changed.
 
-    A configuration patch includes the digest of the whole document. Disable `with_digest` if that would be too slow.
+    `source` is the CIB version at that position. A configuration patch includes the digest of the whole document.
+    Disable `with_digest` if that would be too slow.
     """
     changes = changes_of(document, document.entries_since(mark))
     if not changes:
@@ -136,7 +137,7 @@ def _perform_one(
     keep_status: bool,
     access: Access | None,
 ) -> tuple[bytes, Access | None]:
-    """Apply one request, and return its result and the user's permissions afterwards."""
+    """Apply one request. Return its result and the ACL permissions that the user has after the change."""
     if request.op == "query":
         return query(document if access is None else access.readable(document), request), access
     limited = access is not None and not access.sees_all(document)
@@ -174,7 +175,10 @@ def _perform_one(
 
 
 def _edit(document: Document, request: Request, keep_status: bool) -> bool:
-    """Perform a modifying request. Return whether it counts as a change even if nothing differs."""
+    """Apply a write request to the document.
+
+    Return True if the request counts as a change even when the content stays the same.
+    """
     match request.op:
         case "modify":
             write_operations.modify(document, request)
@@ -263,7 +267,7 @@ def _validate(document: Document, validator: Validator) -> None:
 
 
 def refuse_errors(found: Sequence[Report]) -> None:
-    """Raise `SchemaError` when any of the reports is an error."""
+    """Raise `SchemaError` if the validation results contain an error rather than only warnings."""
     reports = tuple(report for report in found if report.severity == "error")
     if reports:
         raise SchemaError("the change would make the configuration invalid", reports)

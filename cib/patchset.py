@@ -11,9 +11,9 @@ __all__ = ["Change", "Create", "Delete", "Modify", "Move", "Patch", "apply_patch
 
 
 def diff(before: Document, after: Document) -> Patch:
-    """Return the patch from one document to another; `apply_patch` of it to `before` gives `after`.
+    """Return the patch that turns the document `before` into `after`.
 
-    It carries the digest of `after` when the configuration differs.
+    If the configuration differs, the patch includes the digest of `after`.
     """
     changes = compare(before.root, after.root)
     patch = Patch(changes=changes, source=before.version, target=after.version)

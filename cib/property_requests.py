@@ -43,7 +43,7 @@ def add_remote_node(name: str) -> Request:
 
 
 def remove_node(node_id: str) -> Request:
-    """Delete a node's entry and with it its vote."""
+    """Return a request that deletes a node from the `nodes` section, which also removes its quorum vote."""
     return Request("delete", xpath=f"/cib/configuration/nodes/node[@id='{node_id}']")
 
 

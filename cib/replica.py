@@ -104,8 +104,8 @@ class _BackgroundLoad(msgspec.Struct, frozen=True):
 class Replica:
     """One node's copy of the CIB, and its side of the replication protocol.
 
-    Only the DC or an `Adopt` event can change the document. Within a term, the version only increases. No version is
-    reported as stored before it is on disk.
+    Only the DC or an `Adopt` event can change the document. While one DC is in office, the CIB version only increases.
+    No version is reported as stored before it is on disk.
     """
 
     def __init__(
@@ -146,7 +146,10 @@ class Replica:
 
     @property
     def settled(self) -> tuple[Settled, ...]:
-        """The writes that the document contains. A node that adopts the document needs them to detect duplicates."""
+        """The records of the client writes that were already applied to this CIB.
+
+        A node that takes over this CIB needs them to avoid applying a resent write twice.
+        """
         return self._holding.ledger.content()
 
     @property
@@ -160,12 +163,15 @@ class Replica:
         return self._in_step
 
     def write_conditions(self, assumed: RoleChanged) -> WriteConditions:
-        """Return a snapshot for a dry run. `assumed` stands in for the DC's role if another node is the DC."""
+        """Return a copy of the CIB and the replica state, against which a dry run can test writes.
+
+        If this node is not the DC, `assumed` supplies the DC's quorum and membership information.
+        """
         role = self._role if self._role.role == "dc" else assumed
         return WriteConditions(self.document.to_compact_bytes(), self.point, role, self._settings, self.disk_failure)
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Process an event and return effects, which must be performed in order."""
+        """Process an event and return the resulting effects (I/O requests), which the caller must perform in order."""
         match event:
             case MessageFrom():
                 effects = self._message(event.sender, event.message, now)
@@ -244,7 +250,10 @@ class Replica:
         return effects
 
     def _follow(self, now: Milliseconds) -> list[Effect]:
-        """Start following a new DC, and process the messages that it sent before the controller named it."""
+        """Start replicating from a new DC.
+
+        Also process the messages that arrived from that node before the local controller announced it as the DC.
+        """
         early, self._early = self._early, []
         effects: list[Effect] = [SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
         for sender, message in early:
@@ -365,7 +374,10 @@ class Replica:
     # Documents from other nodes
 
     def _read(self, bringer: Snapshot | Adopt, now: Milliseconds) -> list[Effect]:
-        """Parse a received document, in the background if it is large. It supersedes any that is still being parsed."""
+        """Parse a CIB received from another node, in the background if it is large.
+
+        Any earlier CIB that is still being parsed is discarded.
+        """
         self._reading = None
         data = bringer.document
         if len(data) >= self._settings.apart_from:

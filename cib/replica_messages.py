@@ -11,7 +11,10 @@ from cib.values.version import CibVersion, ConfigurationVersion
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """The result of a write. `rc` 0 means success; a configuration change is then on `kept_on` of `members` disks."""
+    """The result of a CIB write, where `rc` 0 means success.
+
+    For a configuration change, `kept_on` is the number of nodes that stored it on disk, out of `members` nodes.
+    """
 
     version: CibVersion
     rc: int = 0
@@ -99,7 +102,7 @@ class Snapshot(msgspec.Struct, frozen=True, tag=True):
 
 
 class Kept(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: the member has stored this configuration version on disk under this term."""
+    """Member to DC: the member has written this configuration version to disk during this DC's term."""
 
     stamp: Stamp
     version: ConfigurationVersion

@@ -34,7 +34,7 @@ _WITHDRAWN = {"pacemaker-1.1": "pacemaker-1.2", "pacemaker-0.7": "pacemaker-1.0"
 
 
 def validate(document: Document, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """Validate a document against its declared schema. Return the reports, which are empty if it is valid.
+    """Validate a document against its declared schema, and return the errors and warnings found.
 
     If the structure is valid, duplicate ids and dangling references are checked too. The schema `none` accepts
     everything with a warning. A missing or unknown schema name is an error.

@@ -136,10 +136,11 @@ def failed(record: OperationRecord) -> bool:
 
 
 def is_recorded_failure(entry_id: str, operation: str, interval_ms: int, rc: int, status: int) -> bool:
-    """Return whether a history entry is a failure that a cleanup removes.
+    """Return whether an operation history entry is a failure that a resource cleanup removes.
 
-    Every unexpected result is stored as `_last_failure_0`, including a probe that found a healthy resource.
-    A failed `_last_0` counts too, because it can still block the resource after the other entry has expired.
+    A `_last_failure_0` entry is one, unless it only records a probe that unexpectedly found a healthy resource. A
+    failed `_last_0` entry is one too, because it can still block the resource after the `_last_failure_0` entry has
+    expired.
     """
     if entry_id.endswith("_last_failure_0"):
         is_probe = operation == "monitor" and not interval_ms
@@ -226,7 +227,10 @@ def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | N
 
 
 def record_last_role(node_id: str, resource: HistoryResource, role: str) -> Request:
-    """Write the role in which a resource may still be active after its history was erased."""
+    """Return a request that records a resource's last known role on a node.
+
+    The resource may still be active in that role after its operation history was erased.
+    """
     return _set_on_history(node_id, resource, "last-role", role)
 
 
@@ -302,7 +306,7 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
 
 
 def _padded_list(names: tuple[str, ...]) -> str:
-    """Join names with spaces and add two spaces at each end, as Pacemaker does in these feature sets."""
+    """Join names with spaces and add two spaces at each end, to match Pacemaker's format in the operation history."""
     return f"  {' '.join(names)}  " if names else ""
 
 

@@ -175,10 +175,10 @@ class Store:
         return True
 
     def _store_startup_document(self, decision: Start) -> None:
-        """Write the document chosen at startup to disk if it differs, and remember the state of the files.
+        """Write the CIB chosen at startup to disk if it differs, and remember the state of the files.
 
-        Here cib.xml is written before the record. After a crash in between, the next start finds either an edit, which
-        it accepts again, or the last good version.
+        Here cib.xml is written before cib.history. After a crash between the two writes, the next start finds either a
+        manual edit, which it accepts again, or the last good version.
         """
         try:
             identity = self._files.identity(DOCUMENT)  # The file could be edited during the syncs below.
@@ -217,10 +217,10 @@ class Store:
         self.notes.append(Note(level, event, text, {"file": self._source, **fields}))
 
     def perform(self, effect: StoreEffect, *, journal: bool = False) -> StoreEvent | None:
-        """Perform a replica's storage effect. A disk error is returned as `PersistFailed`.
+        """Perform a disk write that the CIB replica requested.
 
-        With `journal`, a small document is written only to the journal, with one sync. The caller must then call
-        `catch_up` soon.
+        A disk error is returned as `PersistFailed`. With `journal`, a small document is written only to the journal,
+        with one sync. The caller must then call `catch_up` soon.
         """
         try:
             try:
@@ -336,7 +336,7 @@ class Store:
             self._journal.drop()
 
     def _written(self, point: HistoryPoint) -> None:
-        """Record that the files contain this version, and therefore every journal entry."""
+        """Record that cib.xml and cib.history now contain this version, and so are up to date with the journal."""
         self._current, self._ahead, self._is_refusing = point, None, False
         self._contained = self._journal.number
         self._journal.clear()
@@ -441,7 +441,7 @@ class _Archives:
 
 
 def document_at_start(content: bytes, source: str) -> Document:
-    """Return the document that a node starts with: no status yet, no DC, all three version numbers."""
+    """Parse a stored CIB for use at startup: empty the status, remove `dc-uuid` and reset `num_updates` to 0."""
     document = Document.from_bytes(content, source)
     for status in list(document.root.iterchildren("status")):
         document.remove(status)

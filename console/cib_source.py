@@ -36,7 +36,10 @@ from pengine.working_set.cluster_model import Cluster
 
 
 class Outlined(Struct, frozen=True):
-    """The controller's summary of service states, used in place of the resources of a large cluster."""
+    """The controller's summary of service states.
+
+    For a large cluster, the console shows it instead of loading all resources.
+    """
 
     services: list[Service]
     state: str
@@ -118,7 +121,7 @@ class ClusterOrigin(Protocol):
 
     @property
     def backend(self) -> Backend | None:
-        """Return the backend through which all viewers write, or None if there is none."""
+        """Return the CIB backend that all console users share for changes, or None if this source has none."""
 
     def read(self, known: LoadedCib | None) -> LoadedCib:
         """Return the current CIB, or `known` itself if nothing has changed. Raises Failure."""
@@ -147,7 +150,7 @@ class FileOrigin:
 
 
 class ReportOrigin:
-    """A source that provides the newest CIB found on any node in a report."""
+    """Provides the newest CIB that any node contributed to a `crm report` archive."""
 
     contact = None
     backend = None
@@ -156,7 +159,10 @@ class ReportOrigin:
         self._source = source
 
     def read(self, known: LoadedCib | None) -> LoadedCib:
-        """Load the newest CIB on the first call. A report never changes."""
+        """Return the newest CIB in the `crm report` archive.
+
+        It is loaded only once, because the archive never changes.
+        """
         if known is not None:
             return known
         found = [reading for node in self._source.nodes if (reading := self._of_node(node)) is not None]

@@ -76,7 +76,10 @@ class Snapshot:
     """The cluster's state at one time. Derived values are computed on first use and cached."""
 
     def __init__(self, reading: LoadedCib, configured: ConfigurationCache | None = None) -> None:
-        """Create a snapshot. `configured` is the previous snapshot's configuration cache, if it is still valid."""
+        """Create a snapshot of the cluster from a loaded CIB.
+
+        `configured` is the previous snapshot's configuration cache, if it is still valid.
+        """
         self.reading = reading
         self.configured = configured or ConfigurationCache(reading.document)
         self.contact: ConnectionStatus | None = None
@@ -97,7 +100,9 @@ class Snapshot:
 
     @property
     def is_whole(self) -> bool:
-        """Return whether the snapshot has the complete CIB, which plans and explanations require."""
+        """Return whether the snapshot has the complete CIB, which is needed to predict actions and explain
+        placement.
+        """
         return self.reading.part is None and self.reading.outlined is None
 
     @property
@@ -148,7 +153,7 @@ class Snapshot:
         return vars(self).get("status") or (self.brief_status if is_open else self.status)
 
     def _completed(self, status: ClusterStatus) -> ClusterStatus:
-        """Add the state that only a running cluster can provide."""
+        """Add live information from the controller to a status built from the CIB, and mark what ACLs hide."""
         if self.reading.live is not None:
             self.reading.live.merge_into(status)
         if self.reading.part is not None:
@@ -180,7 +185,9 @@ class Snapshot:
 
     @cached_property
     def _decided(self) -> Cluster:
-        """Return a complete scheduler result, including settled resources, for use in explanations."""
+        """Return the scheduler's result for all resources, even those that need no action, to explain their
+        placement.
+        """
         return self._decide(complete=True)
 
     def _decide(self, *, complete: bool) -> Cluster:
@@ -203,9 +210,9 @@ class Snapshot:
 
     @cached_property
     def supposed_steps(self) -> list[PlannedStep]:
-        """Return the planned steps, assuming that nothing is hidden.
+        """Return the actions that the scheduler would plan if the visible CIB were the whole CIB.
 
-        For a filtered CIB, only differences between two such results are meaningful.
+        If ACLs hide parts of it, only the difference between two such results is meaningful.
         """
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
@@ -256,7 +263,11 @@ class SnapshotCache:
     def __init__(
         self, origin: ClusterOrigin, outline: Callable[[LoadedCib | None], LoadedCib | None] = lambda _: None
     ) -> None:
-        """Create the cache. `outline` reads a cheaper summary, or returns None if the full CIB should be used."""
+        """Create a snapshot cache for the CIB source `origin`.
+
+        `outline` is a function that returns a cluster summary that is cheaper than the full CIB, or None if the full
+        CIB should be used.
+        """
         self._origin, self._outline = origin, outline
         self._snapshot: Snapshot | None = None
         self._outlined: Snapshot | None = None

@@ -239,7 +239,7 @@ class ClusterFeed:
             attempt += 1
 
     async def _follow(self, connected: socket.socket) -> None:
-        """Process replies until the connection ends, then raise Failure with the reason."""
+        """Process the controller's messages until the connection ends, then raise Failure with the reason."""
         connected.setblocking(False)
         reader, writer = await asyncio.open_unix_connection(sock=connected)
         connection = self._connection = unix_sockets.Connection(reader, writer)
@@ -269,7 +269,10 @@ class ClusterFeed:
             connection.close()
 
     def _handle_reply(self, payload: bytes) -> bool:
-        """Store a reply and return whether it changed anything. Raise Failure if the subscription was rejected."""
+        """Store a message from the controller, and return whether it changed the known cluster state.
+
+        Raise Failure if the subscription was rejected.
+        """
         match reply := decode_reply(payload):
             case CibContent() | CibChanged():
                 self._sent.enqueue(reply, self._seen)
@@ -358,7 +361,10 @@ class ClusterFeed:
             await asyncio.sleep(OUTLINE_S if is_pending else TICK_S)
 
     async def _fetch_health(self) -> bool:
-        """Fetch the DC's background report with the user's own rights. Return whether a result is expected soon."""
+        """Fetch the result of the DC's background health check, with the user's permissions.
+
+        Return True if the result is still pending.
+        """
         report = HealthReport(b"", NO_DC, is_pending=True)
         if dc := self._state.dc if self._state is not None else "":
             answer = await self._call(lambda number: ReadIncidents(number, dc, READ_HEALTH))
@@ -371,7 +377,10 @@ class ClusterFeed:
         return report.is_pending
 
     async def _ask_outlines(self) -> None:
-        """Poll the cluster summary until the full CIB is needed. The first reply shows whether the cluster is large."""
+        """Poll the controller for a cluster summary until a page needs the full CIB.
+
+        The first reply shows whether the cluster is large.
+        """
         while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
             self._send(AskClusterState(_STATE))
             self._send(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
@@ -407,7 +416,7 @@ class ClusterFeed:
     def read(self, known: LoadedCib | None) -> LoadedCib:
         """Return the current CIB and live state, or `known` if it is still current.
 
-        Call this only in the page thread.
+        Call this only in the page rendering thread.
         """
         number, sent = self.number, self._sent
         self._loop.call_soon_threadsafe(self._looked.set)

@@ -71,7 +71,7 @@ def _drop_privileges(uid: int, gid: int) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Return the exit status."""
+    """Run the console's web process and return its exit status."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The privileged process handles Ctrl-C.
     handed, how = arguments
     asyncio.run(

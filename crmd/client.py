@@ -128,7 +128,10 @@ class Client:
         timeout_s: float = DEFAULT_TIMEOUT_S,
         user: str = "",
     ) -> None:
-        """Open a connection with `connect`, which is called again for each watch. Raise `ClientError` on failure."""
+        """Connect to a controller by calling `connect`.
+
+        Each later call of `watch` uses `connect` to open its own connection. Raise `ClientError` on failure.
+        """
         self._connect = connect
         self._connection = connect()
         self._timeout_s = timeout_s
@@ -169,7 +172,10 @@ class Client:
         return self._ask(lambda n: ApplyCib(n, tuple(requests), force, self._user), CibApplied)
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
-        """Return the result of the writes without applying them, or raise the error that `apply` would raise."""
+        """Perform a dry run of CIB writes.
+
+        Return their result without applying them, or raise the error that `apply` would raise.
+        """
         return self._ask(lambda n: TryWrites(n, tuple(writes), self._user), WritesTried)
 
     def query_devices(
@@ -334,7 +340,10 @@ class Client:
 
 
 def event_of(reply: ClientReply) -> WatchEvent | None:
-    """Return the reply if it is a watch event, or None. Raise `ClientError` if the controller ended the watch."""
+    """Return a controller message if it is a change notification for `watch`, or else None.
+
+    Raise `ClientError` if the controller ended the watch.
+    """
     if isinstance(reply, Failed):
         raise ClientError(reply.rc, reply.text, reply.details)
     return reply if isinstance(reply, CibContent | CibChanged | ClusterState) else None
@@ -352,7 +361,10 @@ def _expect(reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
 
 
 def _closes_connection(reply: ClientReply) -> bool:
-    """Return whether the reply is an error that closes the connection, and therefore answers any request."""
+    """Return whether a reply is an error with which the controller closes the connection.
+
+    Such an error counts as the reply to whichever request is pending.
+    """
     return isinstance(reply, Failed) and reply.id == 0
 
 

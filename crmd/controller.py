@@ -130,7 +130,11 @@ _PEER_TIMEOUTS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIM
 
 
 class Controller:
-    """The sans-I/O core of `crmd`. It owns the state machine, the local member and the current DC term, if any."""
+    """The decision logic of `crmd`, which performs no I/O.
+
+    It owns the state machine, the components that run on every member and, while this node is the DC, the DC's
+    components.
+    """
 
     def __init__(self, settings: ControllerSettings, replica: Replica, fencer: Fencer, now: Milliseconds) -> None:
         self._me = settings.node
@@ -152,7 +156,7 @@ class Controller:
     # Public interface
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Process one event and return the effects, which must be performed in order."""
+        """Process one event and return the resulting effects (I/O requests), which the caller must perform in order."""
         member = self._member
         self._now = now
         member.cib.wall = (now + self._offset_ms) // 1000
@@ -177,12 +181,14 @@ class Controller:
         return self._member.cib.document
 
     def write_conditions(self) -> WriteConditions:
-        """Return the state that decides whether a write is accepted now, for a dry run."""
+        """Return a copy of the CIB and cluster state, against which a dry run can test whether writes would be
+        accepted.
+        """
         return self._member.write_conditions()
 
     @property
     def state(self) -> State:
-        """The state of the state machine."""
+        """The current state of the controller's state machine."""
         return self._machine.state
 
     @property
@@ -203,7 +209,7 @@ class Controller:
 
     @property
     def counts_on_watchdogs(self) -> bool:
-        """Whether the local CIB relies on lost nodes resetting themselves with a watchdog."""
+        """Whether the local CIB enables watchdog fencing, in which lost nodes are assumed to reset themselves."""
         return self.fencing and self._member.cib.options().watchdog_timeout_ms != 0
 
     @property
@@ -245,7 +251,7 @@ class Controller:
         return self._member.membership.quorum.allows_writes(self._member.local_replica.point.stamp.view)
 
     def _notices(self) -> Notices:
-        """Return the status notices from this node's point of view."""
+        """Return the notices that this node adds to the cluster status display."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
         waiting_for = draining_nodes.drain_notices(membership.draining, fencing=options.stonith_enabled)
         waiting_for += status_warnings.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
@@ -377,14 +383,19 @@ class Controller:
     # Effects of the components
 
     def _flush_outbox(self) -> None:
-        """Perform the queued effects in order. Effects that result from one are performed before the next."""
+        """Perform the effects that the controller's components have queued, in order.
+
+        If an effect queues further effects, those are performed first.
+        """
         for effect in take(self._outbox):
             self._perform(effect)
             if self._outbox.effects:
                 self._flush_outbox()
 
     def _settle(self) -> None:
-        """Process local messages and advance the DC until no immediate work remains."""
+        """Deliver the messages that this node sent to itself and run the DC's next steps, until nothing is
+        left to do.
+        """
         while True:
             self._member.advance(self._now)
             self._flush_outbox()
@@ -400,7 +411,10 @@ class Controller:
                 return
 
     def _perform_dc(self) -> bool:
-        """Perform the DC's pending effects, and return whether there were any."""
+        """Perform the effects (such as messages and CIB writes) that the DC has queued.
+
+        Return whether there were any.
+        """
         dc, done = self._dc, False
         while dc is not None and dc is self._dc and dc.perform_next(self._now):
             self._flush_outbox()
@@ -503,7 +517,7 @@ class Controller:
                 self._set_voters(nodes)
 
     def _set_voters(self, nodes: tuple[str, ...]) -> None:
-        """Adopt a new list of voters and pass it to the cluster stack."""
+        """Store a new list of the nodes that have a quorum vote, and pass it to the cluster stack."""
         if nodes and nodes != self._member.cib.voters:
             self._member.cib.voters = nodes
             self._outbox.put(ToHeartbeat(NodeList(nodes)))

@@ -42,7 +42,7 @@ class CorosyncConf:
         self._changed = asyncio.Event()
 
     def follow(self, document: Document) -> None:
-        """Schedule a rewrite of the file if the CIB change affects its contents."""
+        """Schedule a rewrite of the generated corosync.conf if a CIB change affects its contents."""
         if document.version.configuration == self._version:
             return
         self._version = document.version.configuration
@@ -52,12 +52,12 @@ class CorosyncConf:
             self._changed.set()
 
     def retime(self, deadtime_ms: int, document: Document) -> None:
-        """Update the file after a change of deadtime."""
+        """Update the generated corosync.conf after the `deadtime` setting has changed."""
         self._deadtime_ms, self._version = deadtime_ms, ()
         self.follow(document)
 
     async def run(self) -> None:
-        """Rewrite the file whenever it is outdated, until cancelled."""
+        """Rewrite the generated corosync.conf whenever it is outdated, until cancelled."""
         told = ""
         while True:
             with suppress(TimeoutError):
@@ -89,7 +89,8 @@ def text_of(document: Document, deadtime_ms: int) -> str:
 def write(root: Path, text: str) -> None:
     """Write the generated corosync.conf, or raise `OSError`.
 
-    Do nothing if `PLACED` or /etc/corosync is missing, or if the existing file is a real configuration.
+    Do nothing unless /etc/corosync exists and Pacekeeper's commands replace Corosync's on this machine (the marker file
+    `PLACED`). A real Corosync configuration is never overwritten.
     """
     path = root / FILE.relative_to("/")
     if not (root / PLACED.relative_to("/")).exists() or not path.parent.is_dir():

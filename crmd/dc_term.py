@@ -99,7 +99,10 @@ class EarlierTerms(Struct, frozen=True):
 
 
 class DcTerm:
-    """One term of this node as DC. An instance exists exactly while the state machine is in a DC state."""
+    """One period of office (term) of this node as DC.
+
+    An instance exists only while the controller's state machine is in one of the DC states.
+    """
 
     def __init__(
         self,
@@ -151,9 +154,9 @@ class DcTerm:
     # Start and end of the term
 
     def begin(self, now: Milliseconds, *, continuing: bool) -> None:
-        """Start the term and send join offers.
+        """Start this node's term as DC and send join offers.
 
-        `continuing` means that this node served no other DC since its last term.
+        `continuing` means that the node has followed no other DC since its own last term.
         """
         members, follower, term = self._membership, self._member.follower, self.term
         assert members.view is not None
@@ -192,7 +195,7 @@ class DcTerm:
         return Hold(Milliseconds(until), f"for {', '.join(unseen)} to come up (dc-deadtime)")
 
     def end(self) -> EarlierTerms:
-        """End the term and return the state to carry over to the next one."""
+        """End this node's term as DC, and return the state to keep in case it is elected again."""
         dc = self.coordinator
         self._refuse_fencings(dc)
         return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term())
@@ -211,9 +214,9 @@ class DcTerm:
     # Effects
 
     def perform_next(self, now: Milliseconds) -> bool:
-        """Perform the DC's next pending effect, and return False if there was none.
+        """Perform the DC's next queued effect, such as a message or a CIB write. Return False if there is none.
 
-        Effects are performed one at a time, because any of them may end the term and invalidate the rest.
+        Effects are performed one at a time, because any of them may end this node's term as DC and invalidate the rest.
         """
         if not self._open:
             self._open.extend(take(self._dc_outbox))
@@ -329,7 +332,10 @@ class DcTerm:
             dc.on_join_request(sender, request, state, now)
 
     def written(self, writer: DcWrite, outcome: Outcome, now: Milliseconds) -> None:
-        """Deliver the result of a CIB write, unless an earlier term requested it."""
+        """Pass the result of a CIB write to the DC component that requested it.
+
+        Results of writes from an earlier term as DC are ignored.
+        """
         if self.term == writer.term:
             self.coordinator.written(writer.purpose, not outcome.rc, outcome.text, now)
 
@@ -339,7 +345,7 @@ class DcTerm:
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:
-        """Deliver the result of a fencing request that was made in this term."""
+        """Pass a fencing result to the DC component that requested the fencing, if it did so in the current DC term."""
         dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
             dc.clients.fenced(asked.origin, asked.number, done, now)
@@ -354,24 +360,27 @@ class DcTerm:
             self.coordinator.fetch_failed("the document cannot be parsed")
 
     def broadcast_voters(self, nodes: tuple[str, ...]) -> None:
-        """Broadcast the voter list, unless the same members have already received it."""
+        """Send the list of voting nodes to all members, unless the same members have already received that list."""
         told = (self.coordinator.taking_part(), nodes)
         if told != self._told_voters:
             self._told_voters = told
             self._outbox.send("", VotersCommitted(self.term, nodes))
 
     def quorum_changed(self, quorum: Quorum, state: State, now: Milliseconds) -> None:
-        """Handle the gain or loss of quorum within the current view."""
+        """Handle the gain or loss of quorum without a change of membership."""
         self.coordinator.quorum(quorum, state, self._stop_grace(), now)
         self.coordinator.take_role()
 
     def on_nodes_draining(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
-        """Abort the transition if lost nodes are draining and fencing is disabled. See `crmd.dc.draining_nodes`."""
+        """Abort the transition if lost nodes are still stopping their own resources and fencing is disabled.
+
+        See `crmd.dc.draining_nodes`.
+        """
         if nodes and not self._cib.options().stonith_enabled:
             self.coordinator.execution.abort(f"waiting for the resources on {', '.join(nodes)} to stop", now)
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
-        """Advance the coordinator and serve the queued client requests, as far as the state allows."""
+        """Run the DC's next steps and serve the queued client requests, as far as the controller's state allows."""
         dc, nodes, fencing = self.coordinator, self._membership.draining, self._cib.options().stonith_enabled
         if not blocks_scheduling(nodes, state, fencing=fencing) or dc.must_stop:
             dc.advance(state, now, emptying=bool(nodes) and not fencing)

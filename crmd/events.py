@@ -74,7 +74,10 @@ class ScheduleFailed(msgspec.Struct, frozen=True, tag=True):
 
 
 class ClientAsked(msgspec.Struct, frozen=True, tag=True):
-    """A client request that the I/O shell cannot answer itself. The core replies with exactly one `ToClient`."""
+    """A client request that needs the controller's decision logic, because the I/O layer cannot answer it alone.
+
+    The controller replies with exactly one `ToClient`.
+    """
 
     client: int
     """The number that the I/O shell assigned to the connection."""
@@ -88,7 +91,10 @@ class ClientAsked(msgspec.Struct, frozen=True, tag=True):
 
 
 class WallClock(msgspec.Struct, frozen=True, tag=True):
-    """Wall clock minus monotonic clock. Sent before anything else, and again when it changed by 500 ms or more."""
+    """Event: gives the controller the current difference between the wall clock and the monotonic clock.
+
+    It is the first event, and is sent again whenever the difference changes by 500 ms or more.
+    """
 
     offset_ms: int
 
@@ -214,13 +220,16 @@ class KeepInput(msgspec.Struct, frozen=True, tag=True):
 
 
 class FencingRecorded(msgspec.Struct, frozen=True, tag=True):
-    """A record in the fencing history was added or updated. Alerts and incidents observe this effect."""
+    """Announces that a record in the fencing history was added or updated, for use in alerts and incident records."""
 
     record: FenceRecord
 
 
 class RunNodeTask(msgspec.Struct, frozen=True, tag=True):
-    """Perform a node task in the background for a client on member `sender`. The result is `NodeTaskDone`."""
+    """Asks the I/O layer to run a command or inspection in the background, for a client on member `sender`.
+
+    The result is `NodeTaskDone`.
+    """
 
     sender: str
     number: int

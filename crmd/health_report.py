@@ -15,7 +15,7 @@ EXPIRE_HEALTH = (1 << 62) + 3
 
 
 class HealthReport(msgspec.Struct, frozen=True):
-    """The DC's answer to a client."""
+    """The result of the DC's background health check, as sent to a client."""
 
     findings: bytes
     """The findings of the checks that query the nodes, as JSON. Empty if there is no current result."""
@@ -26,7 +26,7 @@ class HealthReport(msgspec.Struct, frozen=True):
 
 
 class Problem(msgspec.Struct, frozen=True):
-    """A finding that did not pass, in the form that alerts need."""
+    """A problem that the health check found, with the details needed to send an alert."""
 
     key: str
     """Identifies the same problem in successive runs."""
@@ -38,7 +38,7 @@ class Problem(msgspec.Struct, frozen=True):
 
 
 class HealthRun(msgspec.Struct, frozen=True):
-    """The output of the process that runs the check."""
+    """The output of the subprocess that runs the cluster health check."""
 
     findings: bytes
     problems: tuple[Problem, ...] = ()

@@ -60,7 +60,10 @@ class NodeWrite(msgspec.Struct, frozen=True, tag=True):
 
 
 class MarkWrite(msgspec.Struct, frozen=True, tag=True):
-    """Identifies the write of this node's left-running mark. `key` belongs to the DC's shutdown action."""
+    """Identifies the CIB write that records which resources this node leaves running when it shuts down.
+
+    `key` is the transition key of the DC's shutdown action.
+    """
 
     key: str
 
@@ -79,7 +82,7 @@ class WriteEnded(msgspec.Struct, frozen=True, tag=True):
 
 
 class OthersChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the CIB changed other than by the DC's own status updates."""
+    """Notifies the controller of a CIB change that was not one of the DC's own status updates."""
 
     patch: Patch
 
@@ -102,7 +105,7 @@ class CibAdopted(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodesCommitted(msgspec.Struct, frozen=True, tag=True):
-    """Effect on the DC: a configuration with these voters is now durable."""
+    """Notifies the DC that a configuration with this list of voting nodes is now stored on enough disks."""
 
     nodes: tuple[str, ...]
 
@@ -158,7 +161,7 @@ class LocalReplica:
         self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
 
     def role(self, event: RoleChanged, now: Milliseconds) -> None:
-        """Set the replica's role, which determines the node that sequences writes."""
+        """Tell the local CIB replica which node is the DC, and therefore decides the order of writes."""
         self._dispatch(event, now)
 
     @property
@@ -188,16 +191,16 @@ class LocalReplica:
         return self._commit_due
 
     def commit(self, now: Milliseconds) -> None:
-        """Apply the pending writes as one patch.
+        """Apply the pending CIB writes as one patch.
 
-        This happens during the event that produced them, so no write of a DC outlives its term. Otherwise the next DC
-        could apply it, and mark a node as down that has rejoined since.
+        Call this while still handling the event that produced them, so that no write remains queued after this node
+        stops being DC. Otherwise the next DC could apply such a write, and mark a node as down that has rejoined since.
         """
         self._commit_due = False
         self._dispatch(TimerFired(COMMIT_TIMER), now)
 
     def _dispatch(self, event: ReplicaEvent, now: Milliseconds) -> None:
-        """Pass an event to the replica and translate its effects."""
+        """Pass an event to the CIB replica, and convert its output into effects that the controller understands."""
         effects = self._replica.handle(event, now)
         heard: list[CibEffect] = []
         for index, effect in enumerate(effects):
@@ -237,7 +240,10 @@ class LocalReplica:
             self._outbox.put(each)
 
     def _is_own(self, after: list[ReplicaEffect]) -> bool:
-        """Return whether a status patch contains only the DC's own writes, judging by the results that follow it."""
+        """Return whether a status patch contains only the DC's own writes.
+
+        `after` holds the replica's effects that follow the patch, which include the result of each write in it.
+        """
         own = False
         for effect in after:
             if isinstance(effect, Changed):
@@ -254,11 +260,12 @@ class LocalReplica:
 def dc_role(
     term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int, confirmed_in: int = 0
 ) -> RoleChanged:
-    """Return the role of the DC's replica. It allows configuration writes only if enough voters reported their history.
+    """Return the event that gives the local CIB replica the DC role.
 
-    `told` is the number of voters that did. In a partition with exactly half of the votes, every voter must report and
-    take part, because any of them could be the only overlap with an earlier majority. `confirmed_in` is the view in
-    which the chosen history was last confirmed.
+    The role allows configuration writes only if enough voting nodes have reported their CIB version history. `told` is
+    the number that did. In a partition with exactly half of the votes, every voting node must report and take part,
+    because any of them could be the only one shared with an earlier majority. `confirmed_in` is the number of the
+    membership in which the chosen CIB was last confirmed.
     """
     majority = quorum.basis == "majority"
     taking_part = sum(name in votes for name in members)

@@ -116,7 +116,10 @@ ToMember = (
 
 
 class LocalMember:
-    """Owns the member components and routes events to them. The controller and the DC also call them directly."""
+    """Owns the controller components that run on every member, DC or not, and routes events to them.
+
+    The controller and the DC also call them directly.
+    """
 
     def __init__(
         self,
@@ -128,10 +131,10 @@ class LocalMember:
         all_know: Callable[[str], bool],
         is_recorded: Callable[[], bool],
     ) -> None:
-        """Create the member components.
+        """Create the controller components that run on every member.
 
-        The callbacks return the DC's knowledge: whether all members support a capability, and whether their state is
-        recorded.
+        The callback `all_know` returns whether all members support a capability, and `is_recorded` whether their states
+        are in the CIB. Both answers come from the DC.
         """
         me = self._me = settings.node
         self._outbox = outbox
@@ -166,7 +169,7 @@ class LocalMember:
         return bool(self.leaving.reason)
 
     def advance(self, now: Milliseconds) -> None:
-        """Report the fencer's status and resume any deferred client requests that can now proceed."""
+        """Send the local fencer's status to the DC, and resume any deferred client requests that can now proceed."""
         self.follower.report_fencer_status(self.local_fencer.known(self.membership.generations))
         self.fencing_checks.yield_to_fencing(self.follower.fencing.resets)
         self._device_queries.yield_to_fencing(self.follower.fencing.resets)
@@ -254,7 +257,7 @@ class LocalMember:
         self._outbox.put(Happened(FsaInput.VIEW_LOST))
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
-        """Handle the gain or loss of quorum within the current view."""
+        """Handle the gain or loss of quorum without a change of membership."""
         self.membership.quorum_changed(quorum, now)
         self._update_self_fencing(now)
         self.follower.quorum_changed(quorate=quorum.quorate)
@@ -303,7 +306,7 @@ class LocalMember:
             self.election.next_round("paused", now)
 
     def was_recorded(self) -> None:
-        """Remember that the CIB now has the state of all members of this view."""
+        """Remember that the DC has written the state of all current members to the CIB."""
         assert self.membership.view is not None
         self.follower.recorded = self.membership.view.members
 
@@ -328,14 +331,14 @@ class LocalMember:
         return self.follower.serving and self.follower.dc_knows_remotes
 
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
-        """Pass a remote node's message or disconnection to the probe or connection that owns the link."""
+        """Pass a remote node's message or disconnection to the ping or connection resource that opened the link."""
         if not self.pings.on_link_event(event, now):
             self.connections.on_link_event(event, now)
 
     # tools
 
     def write_conditions(self) -> WriteConditions:
-        """Return the state that decides whether a write is accepted once all members have joined the DC."""
+        """Return the CIB and cluster state for a dry run of writes, assuming that all members have joined the DC."""
         members, votes, quorum = tuple(self.membership.names), self.cib.voters, self.membership.quorum
         told, confirmed_in = sum(name in votes for name in members), self._replica.point.stamp.view
         role = dc_role(self.follower.term, members, votes, quorum, told=told, confirmed_in=confirmed_in)

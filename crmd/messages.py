@@ -54,9 +54,10 @@ class ApplyCib(msgspec.Struct, frozen=True, tag=True):
 
 
 class TryWrites(msgspec.Struct, frozen=True, tag=True):
-    """Apply writes to a copy of the CIB, with the checks of ApplyCib. Answered with WritesTried.
+    """Perform a dry run of CIB writes on a copy, with the same checks as ApplyCib.
 
-    This is not an option of ApplyCib, because an older controller would ignore the option and make the change.
+    Answered with WritesTried. This is not an option of ApplyCib, because an older controller would ignore the option
+    and make the change.
     """
 
     id: int
@@ -167,7 +168,7 @@ class CheckFencing(msgspec.Struct, frozen=True, tag=True):
 
 
 class QueryDevices(msgspec.Struct, frozen=True, tag=True):
-    """Query the fencing devices from this node, without switching anything. Answered with DevicesQueried."""
+    """Query the fence devices from this node, without fencing any node. Answered with DevicesQueried."""
 
     id: int
     question: Literal["devices", "targets", "monitor"]
@@ -205,7 +206,7 @@ class ReadMetadata(msgspec.Struct, frozen=True, tag=True):
 
 
 class AskMessaging(msgspec.Struct, frozen=True, tag=True):
-    """Request the votes and links that `heartbeat status` shows. Answered with Messaging."""
+    """Request the quorum votes and network link states that `heartbeat status` shows. Answered with Messaging."""
 
     id: int
 
@@ -348,7 +349,10 @@ class CibContent(msgspec.Struct, frozen=True, tag=True, omit_defaults=True):
 
 
 class CibApplied(msgspec.Struct, frozen=True, tag=True):
-    """The change was applied. `kept_on` of the `members` nodes have it on disk, or 0 for a status change."""
+    """Answer to ApplyCib: the change was applied.
+
+    `kept_on` is the number of nodes, out of `members`, that have written it to disk. It is 0 for a status change.
+    """
 
     id: int
     version: tuple[int, int, int]
@@ -368,7 +372,10 @@ class WritesTried(msgspec.Struct, frozen=True, tag=True):
 
 
 class CibChanged(msgspec.Struct, frozen=True, tag=True):
-    """A patch was applied to the local replica (XML, `diff` format 2); empty when it was replaced as a whole."""
+    """Notifies a subscriber of a CIB change, with the patch as XML in `diff` format 2.
+
+    The patch is empty if the whole CIB was replaced.
+    """
 
     id: int
     patch: bytes
@@ -376,7 +383,7 @@ class CibChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class ClusterState(msgspec.Struct, frozen=True, tag=True):
-    """The controller's own state."""
+    """The cluster state, such as membership, quorum and DC, as this node's controller reports it to clients."""
 
     id: int
     node: str
@@ -491,7 +498,10 @@ class NodeFiles(msgspec.Struct, frozen=True):
 
 
 class FilesChanged(msgspec.Struct, frozen=True, tag=True):
-    """Answer to ChangeFiles. A member can still fail after the dry run, for example if its disk is full."""
+    """Answer to ChangeFiles: the result of changing ha.cf or authkeys on each member.
+
+    A member can still fail after the dry run, for example if its disk is full.
+    """
 
     id: int
     members: tuple[NodeFiles, ...]
@@ -550,7 +560,10 @@ class Disks(msgspec.Struct, frozen=True, tag=True):
 
 
 class Outline(msgspec.Struct, frozen=True, tag=True):
-    """Answer to AskOutline. Only `stamp` is set if the summary is unchanged or the cluster is small."""
+    """Answer to AskOutline: the summary of a large cluster.
+
+    If the summary is unchanged or the cluster is small, only its version identifier, `stamp`, is set.
+    """
 
     id: int
     stamp: str
@@ -567,7 +580,7 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
 
 
 class Output(msgspec.Struct, frozen=True, tag=True):
-    """The exit code and output of a node task."""
+    """The exit code and output of a command, inspection or query that ran on a member."""
 
     id: int
     code: int

@@ -39,7 +39,10 @@ class NodeShutdown:
         local_replica: LocalReplica,
         all_know: Callable[[str], bool],
     ) -> None:
-        """Create the component. `all_know` returns whether all members support a capability."""
+        """Create the component that shuts this node down.
+
+        `all_know` returns whether all members support a capability.
+        """
         self._outbox = outbox
         self._me = settings.node
         self._bound_ms = settings.leave_bound_ms
@@ -115,7 +118,11 @@ class NodeShutdown:
             self._node.local_stop.begin(f"there is no DC to move the resources: {self.reason}")
 
     def _may_stay(self) -> frozenset[str] | None:
-        """Return the resources that may be left running, or None unless all members honour the left-running mark."""
+        """Return the resources that may stay running after the shutdown: unmanaged ones, and those that failed to stop.
+
+        Return None unless this node has joined a DC and all members support the CIB record that prevents starting such
+        resources elsewhere.
+        """
         if not self._member.serving or not self._all_know(LEFT_RUNNING):
             return None
         unasked = unmanaged(self._cib.document, self._me)
@@ -149,8 +156,8 @@ class NodeShutdown:
     def let_go(self, by: LetGo, now: Milliseconds) -> None:
         """Leave the cluster now that all managed resources have stopped.
 
-        Any remaining resources are left running, but only after the other nodes have stored the mark that prevents
-        starting them elsewhere.
+        Any remaining resources are left running. In that case, the node first waits until the other nodes have stored a
+        CIB record that prevents starting those resources elsewhere.
         """
         scores = self._cib.transient(self._me)
         self._leaves = tuple(
@@ -172,7 +179,10 @@ class NodeShutdown:
         self._leave(by, ())
 
     def mark_written(self, key: str, refusal: str, now: Milliseconds) -> None:
-        """Continue the shutdown after the left-running mark has been written. `refusal` is the error, if any."""
+        """Continue the shutdown after the list of resources left running has been written to the CIB.
+
+        `refusal` is the error, if any.
+        """
         by = self._let_go_by
         if by is None or by.key != key:
             return

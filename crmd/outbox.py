@@ -36,7 +36,10 @@ Each = TypeVar("Each")
 
 
 class Outbox(Generic[Asked]):
-    """An ordered queue of effects. The type parameter lists the effects allowed in addition to `Common`."""
+    """An ordered queue of effects: the messages, timers and log records that a component asks to have performed.
+
+    The type parameter lists the effects allowed in addition to `Common`.
+    """
 
     def __init__(self) -> None:
         self.effects: list[Common | Asked] = []

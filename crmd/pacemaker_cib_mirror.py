@@ -56,7 +56,9 @@ def take_over(root: Path) -> bool:
 
 
 def restore_originals(root: Path) -> None:
-    """Remove the mirror and restore Pacemaker's original CIB files, or raise `OSError`."""
+    """Remove Pacekeeper's copy of the CIB from Pacemaker's directory and restore the original files, or raise
+    `OSError`.
+    """
     directory = root / DIRECTORY.relative_to("/")
     aside, moving = directory.with_name(_ASIDE), directory.with_name(_MOVING)
     if not directory.is_dir():  # its package was purged
@@ -72,7 +74,7 @@ def restore_originals(root: Path) -> None:
 
 
 def update_mirror(root: Path, store: Path) -> None:
-    """Update the mirror in Pacemaker's directory from the store, or raise `OSError`."""
+    """Copy the current CIB from Pacekeeper's store to Pacemaker's CIB directory, or raise `OSError`."""
     take_over(root)
     if not _is_ours(root) or not (store / DOCUMENT).exists():
         return

@@ -25,7 +25,7 @@ from stonith.messages import FencerMessage
 
 
 class Term(msgspec.Struct, frozen=True, order=True):
-    """Identifies one DC's period in office. Terms are ordered by view, then by election round."""
+    """Identifies one DC's period in office. Terms are ordered by membership number, then by election round."""
 
     view: int
     round: int
@@ -143,7 +143,9 @@ class Offer(msgspec.Struct, frozen=True, tag=True):
 
 
 class Refuse(msgspec.Struct, frozen=True, tag=True):
-    """Member to an outdated DC: its offer or request was rejected because the member has accepted another term."""
+    """Member to an outdated DC: its offer or request was rejected because the member follows another
+    election's result.
+    """
 
     term: Term
     accepted: Term
@@ -190,7 +192,7 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
 
 
 class FetchCib(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: send the whole CIB, which was chosen as the best."""
+    """DC to member: send your whole CIB, because it was chosen as the most up to date."""
 
     term: Term
 
@@ -237,7 +239,7 @@ class DcStatus(msgspec.Struct, frozen=True, tag=True):
 
 
 class VotersCommitted(msgspec.Struct, frozen=True, tag=True):
-    """DC to all members: a configuration with these voters is now durable."""
+    """DC to all members: a configuration with this list of voting nodes is now stored on enough disks."""
 
     term: Term
     nodes: tuple[str, ...]
@@ -313,7 +315,7 @@ def result_key(result: Finished) -> ResultKey:
 
 
 class Recorded(msgspec.Struct, frozen=True, tag=True):
-    """DC to member, after the patch that holds them: these results are in the CIB."""
+    """DC to member: these operation results are now in the CIB. It is sent after the CIB patch that contains them."""
 
     keys: tuple[ResultKey, ...]
 
@@ -367,27 +369,30 @@ class Stopping(msgspec.Struct, frozen=True, tag=True):
 
 
 class Leased(msgspec.Struct, frozen=True, tag=True):
-    """A remote node confirms that it stops its resources if it loses its owner. Sent after joins and maintenance."""
+    """A remote node confirms that it will stop its resources if it loses its connection to the cluster.
+
+    It sends this after each join and after maintenance mode.
+    """
 
 
 class Rival(msgspec.Struct, frozen=True, tag=True):
-    """A remote node rejected an attempt by `member` to become its owner."""
+    """A remote node reports that it rejected an attempt by `member` to take over its connection."""
 
     member: str
 
 
 class Sought(msgspec.Struct, frozen=True, tag=True):
-    """The link to a remote node was lost, with any messages in transit.
+    """Member to DC: the link to a remote node was lost, and messages in transit may be lost too.
 
-    A RemoteState or a connection result follows.
+    Either a RemoteState follows after reconnection, or an operation result of the connection resource.
     """
 
 
 class TryToReach(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: probe a remote node, and send Reached to `asker` if it answers.
+    """DC to member: ping a remote node, and send Reached to the member `asker` if the node answers.
 
-    Inside OfRemote, it asks the DC to send this request to all members. The asker's own copy confirms that the DC did
-    so.
+    A member can also send this to the DC, wrapped in OfRemote, to have it forwarded to all members. The requesting
+    member then receives a copy too, which confirms the forwarding.
     """
 
     node: str
@@ -413,7 +418,10 @@ class OfRemote(msgspec.Struct, frozen=True, tag=True):
 
 
 class ToRemote(msgspec.Struct, frozen=True, tag=True):
-    """DC to a remote node's owner: relay this message. `join` identifies the state report that it is based on."""
+    """DC to the member that is connected to a remote node: relay this message to that node.
+
+    `join` identifies the node's state report (RemoteState) on which the message is based.
+    """
 
     node: str
     join: tuple[int, int]

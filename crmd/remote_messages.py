@@ -34,7 +34,7 @@ def takeover_ms(deadtime_ms: int) -> int:
 
 
 def lease_ms(deadtime_ms: int) -> int:
-    """Return how long a remote node keeps its resources running without an owner, if fencing is disabled.
+    """Return how long a remote node keeps its resources running with no member connected, if fencing is disabled.
 
     This is long enough for another member to connect, or for a hung controller to be replaced.
     """
@@ -42,12 +42,12 @@ def lease_ms(deadtime_ms: int) -> int:
 
 
 def emptied_ms(deadtime_ms: int, stop_grace_ms: int) -> int:
-    """Return how long after losing its owner an unfenced remote node is assumed to have stopped its resources."""
+    """Return how long after losing its connection an unfenced remote node is assumed to have stopped its resources."""
     return silence_ms(deadtime_ms) + lease_ms(deadtime_ms) + max(stop_grace_ms, _OWN_STOP_MS)
 
 
 class Rank(IntEnum):
-    """The strength of a member's quorum, which a remote node uses to choose between competing owners."""
+    """The strength of a member's quorum. A remote node uses it to choose when several members try to control it."""
 
     NONE = 0
     SHARED = 1
@@ -56,7 +56,10 @@ class Rank(IntEnum):
 
 
 class Standing(msgspec.Struct, frozen=True):
-    """A member's view and quorum strength, by which a remote node ranks competing owners."""
+    """A member's membership number and quorum strength.
+
+    A remote node compares them when several members try to control it.
+    """
 
     member: str
     view: int
@@ -65,11 +68,17 @@ class Standing(msgspec.Struct, frozen=True):
 
 
 class Knock(msgspec.Struct, frozen=True, tag=True):
-    """A reachability probe with no side effects. Answered with Here unless `remoted` is exiting."""
+    """A ping that tests whether a remote node is reachable, without side effects.
+
+    The node replies with `Here` unless `remoted` is exiting.
+    """
 
 
 class Claim(msgspec.Struct, frozen=True, tag=True):
-    """A member's request to become the remote node's owner. Answered with RemoteState or Owned."""
+    """A member's request to become the one member that controls a remote node.
+
+    The node accepts with `RemoteState` or refuses with `Owned`.
+    """
 
     node: str
     """The remote node's name in the cluster."""
@@ -82,7 +91,10 @@ class Claim(msgspec.Struct, frozen=True, tag=True):
 
 
 class Beat(msgspec.Struct, frozen=True, tag=True):
-    """The owner's keepalive, sent from the first RemoteState onwards. Answered with Here."""
+    """The keepalive that a member sends to the remote node that it controls, from the node's first `RemoteState` on.
+
+    The node replies with `Here`.
+    """
 
     standing: Standing
     silence_ms: int
@@ -98,14 +110,21 @@ class TellState(msgspec.Struct, frozen=True, tag=True):
 
 
 class Ordered(msgspec.Struct, frozen=True, tag=True):
-    """A relayed message from the DC. It is dropped if the node has sent a newer RemoteState than `join`."""
+    """A message from the DC that a member relays to a remote node.
+
+    `join` identifies the node's state report (RemoteState) on which it is based. The message is dropped if the node has
+    sent a newer report.
+    """
 
     join: tuple[int, int]
     message: ToMachine
 
 
 class Release(msgspec.Struct, frozen=True, tag=True):
-    """The owner is stopping the connection cleanly. Resources that are still active must keep running."""
+    """Member to remote node: the connection is being stopped cleanly.
+
+    Resources that are still active must keep running.
+    """
 
 
 class Here(msgspec.Struct, frozen=True, tag=True):
@@ -113,16 +132,16 @@ class Here(msgspec.Struct, frozen=True, tag=True):
 
 
 class Owned(msgspec.Struct, frozen=True, tag=True):
-    """The remote node rejects or revokes the recipient's ownership, and then closes the link."""
+    """Remote node to member: this member may not, or may no longer, control the node. The node then closes the link."""
 
     reason: str
     """An explanation that names the current owner."""
 
 
 class ToolBytes(msgspec.Struct, frozen=True, tag=True):
-    """A tunnelled request or reply of a tool on the remote node. It bypasses the cores.
+    """A request from a command-line tool on a remote node, or its reply, tunnelled over the node's link.
 
-    An empty payload closes the channel.
+    The I/O layer handles it without the state machines. An empty payload closes the tool's channel.
     """
 
     channel: int
@@ -130,14 +149,20 @@ class ToolBytes(msgspec.Struct, frozen=True, tag=True):
 
 
 class Secrets(msgspec.Struct, frozen=True, tag=True):
-    """A resource's secret parameters, sent ahead of the action request that needs them. It bypasses the cores."""
+    """A resource's secret parameters, sent to a remote node ahead of the action request that needs them.
+
+    The I/O layer handles this message, so the state machines never see it.
+    """
 
     resource: str
     values: dict[str, str]
 
 
 class Trust(msgspec.Struct, frozen=True, tag=True):
-    """Make the remote node trust a CA for member certificates. Answered with Trusted. It bypasses the cores."""
+    """Make the remote node trust a CA for member certificates.
+
+    The node replies with `Trusted`. The I/O layer handles this message without the state machines.
+    """
 
     authority: str
     """The CA's certificate in PEM format."""
@@ -146,16 +171,17 @@ class Trust(msgspec.Struct, frozen=True, tag=True):
 
 
 class Trusted(msgspec.Struct, frozen=True, tag=True):
-    """Answer to Trust. The link ends after it."""
+    """A remote node's reply to a `Trust` request to accept a CA. The connection is closed afterwards."""
 
     trouble: str = ""
     """The error message, or empty on success."""
 
 
 class Inspect(msgspec.Struct, frozen=True, tag=True):
-    """Run a read-only program of `crmd.daemon.health_inspection_runner`. Answered with Inspected.
+    """Ask a remote node to run a read-only health inspection (see `crmd.daemon.health_inspection_runner`).
 
-    It is sent on a separate link, because an earlier version closes a link on which it receives this message.
+    Answered with Inspected. It is sent on a separate link, because an earlier version closes a link on which it
+    receives this message.
     """
 
     topic: str

@@ -60,7 +60,10 @@ class DrillMark(msgspec.Struct, frozen=True):
 
 
 def read(document: Document) -> DrillMark | None:
-    """Return the running drill, or None. A malformed mark, for example one edited by hand, is ignored."""
+    """Return the live drill that the CIB records as running, or None.
+
+    A malformed record, for example one edited by hand, is ignored.
+    """
     section = document.section("nodes")
     found = f"node/instance_attributes/nvpair[@id='{_PAIR}']"
     pair = section.find(found) if section is not None else None
@@ -76,7 +79,10 @@ def read(document: Document) -> DrillMark | None:
 
 
 def write(document: Document, mark: DrillMark) -> list[Request]:
-    """Return the requests that create the drill's mark. The CIB rejects them if another drill is running."""
+    """Return the requests that record a live drill as running in the CIB.
+
+    The CIB rejects them if another drill is running.
+    """
     values = {name: getattr(mark, name) for name in ("kind", "user", "origin", "began", "standby")}
     value = urlencode(values | {"by_ssh": int(mark.by_ssh)}).replace("&", " ")
     has_entry = any(each.uname == mark.node for each in nodes(document))
@@ -87,7 +93,10 @@ def write(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def hold(document: Document, mark: DrillMark) -> list[Request]:
-    """Return the requests that put the node in standby. They fail if the mark is gone, as nothing would undo them."""
+    """Return the requests that put a live drill's target node in standby.
+
+    They fail if the CIB no longer records the drill as running, because nothing would then end the standby.
+    """
     node = node_id(document, mark.node)
     places = attribute_places(document, node, _STANDBY) or ((_set_id(mark), ""),)
     is_there = Request("modify", xpath=_own_set(mark), xml=f"{tag('nvpair', [('id', _PAIR)])}/>".encode())
@@ -95,7 +104,7 @@ def hold(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def release(document: Document, mark: DrillMark) -> list[Request]:
-    """Return the requests that end the drill's standby, if it is still set."""
+    """Return the requests that take a node out of standby, if it is still in the standby that a live drill set."""
     requests = []
     for holder, pair in attribute_places(document, node_id(document, mark.node), _STANDBY):
         path = f"{_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"
@@ -109,7 +118,7 @@ def release(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def erase(document: Document, mark: DrillMark) -> list[Request]:
-    """Return the requests that remove the drill's mark and standby from the configuration."""
+    """Return the requests that remove a live drill's record from the CIB, along with the standby that the drill set."""
     own = _own_set(mark)
     paths = (f"{own}/nvpair[@id='{_PAIR}']", f"{own}[not(*)]")
     return [*release(document, mark), *(Request("delete", xpath=path) for path in paths)]

@@ -24,9 +24,10 @@ from lrmd.classes.legacy_stonith_plugins import PACKAGE
 
 
 def main(arguments: list[str], given: bytes = b"") -> int:
-    """Print the errors and warnings for this node. `given` holds the contents of standard input.
+    """Check this node's configuration before startup, and print the errors and warnings.
 
-    Return 0 on success, 1 if there is an error, or 64 for invalid arguments.
+    `given` holds the contents of standard input. Return 0 on success, 1 if there is an error, or 64 for invalid
+    arguments.
     """
     if not arguments:
         sys.stderr.write("usage: python -m crmd.start_check FILE [NODE...]\n")

@@ -33,12 +33,12 @@ class Timer(msgspec.Struct, frozen=True):
     """The numbers that distinguish timers of the same kind, such as a transition number and an action ID."""
 
     def of(self, *numbers: int) -> Timer:
-        """Return the timer of the same kind for these numbers, or the bare kind if none are given."""
+        """Return a timer of the same kind, distinguished by `numbers`, such as a transition number and an action ID."""
         return Timer(self.whose, self.what, numbers)
 
     @property
     def name(self) -> str:
-        """The timer's name in the I/O shell, such as `dc.action.17.4`."""
+        """The name under which the event loop knows this timer, such as `dc.action.17.4`."""
         return ".".join((self.whose.value, self.what, *map(str, self.about)))
 
     def at(self, at: int) -> SetTimer:
@@ -78,9 +78,10 @@ class Timers:
             self._at.pop(effect.name, None)
 
     def postpone(self, name: str, now: Milliseconds) -> SetTimer | None:
-        """Postpone a peer timeout that fired late, up to `STRETCH_MAX` times. Return None if it must fire now.
+        """Extend the wait for another node's reply if its timer fired late, up to `STRETCH_MAX` times.
 
-        A late timer means that this process stalled, so the peer's reply may be waiting unread.
+        Return None if the timeout must take effect now. A late timer means that this process stalled, so the reply may
+        be waiting unread.
         """
         late_ms, times = now - self._at.get(name, now), self._times_put_off.get(name, 0)
         if late_ms <= LATE_MS or times >= STRETCH_MAX:

@@ -25,7 +25,7 @@ class QueryFailed(Exception):
 
 
 def member_trials(directories: NodeDirectories) -> dict[str, FilesTaken]:
-    """Return each member's result of a trial reload. Raises QueryFailed."""
+    """Return each member's result of a dry run of reloading ha.cf and authkeys. Raises QueryFailed."""
     return _query(directories, "trials", dict[str, FilesTaken]) or {}
 
 

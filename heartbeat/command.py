@@ -464,9 +464,9 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, 
 
 
 def _extend_stop_timeout(directories: NodeDirectories, granted_s: float) -> bool:
-    """Extend systemd's stop timeout, and return whether the machine is shutting down.
+    """Extend systemd's timeout for stopping the node, and return whether the machine is shutting down.
 
-    During a shutdown this extension is the last one, so the daemon is sent the deadline.
+    During a system shutdown the timeout is not extended again, so the daemon is told how much time it has left.
     """
     systemd_unit.extend_timeout(granted_s)
     if not systemd_unit.is_shutting_down():
@@ -632,9 +632,10 @@ def _query_status(directories: NodeDirectories) -> Status | None:
 
 
 def _send_request(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
-    """Send a request, ignoring a closed connection.
+    """Send a request to the daemon, ignoring a closed connection.
 
-    The daemon may reject a client before it has sent anything. The reason can still be read afterwards.
+    The daemon may reject a client before the client has sent anything. The reason for the rejection can still be read
+    afterwards.
     """
     with contextlib.suppress(DaemonUnreachable):
         connection.send(msgspec.msgpack.encode(message))

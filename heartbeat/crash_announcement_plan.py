@@ -40,7 +40,10 @@ class LinkTarget(msgspec.Struct, frozen=True):
 
 
 class CrashAnnouncementPlan(msgspec.Struct, frozen=True):
-    """The datagrams to send after a crash, and their destinations. Each plan completely replaces the previous one."""
+    """The datagrams that notify the peers if the heartbeat daemon crashes, and their destinations.
+
+    Each plan completely replaces the previous one.
+    """
 
     node: str
     ways: tuple[LinkTarget, ...]
@@ -53,6 +56,8 @@ class CrashAnnouncementPlan(msgspec.Struct, frozen=True):
 
 
 def pauses_ms() -> Iterator[int]:
-    """Yield the delay after each draining announcement."""
+    """Yield the delays between the messages that tell the peers, after a crash, that resources are still
+    being stopped.
+    """
     for number in range(DRAIN_ANNOUNCEMENTS):
         yield QUICK_MS if number < QUICK_ANNOUNCEMENTS else SLOW_MS

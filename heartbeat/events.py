@@ -52,10 +52,10 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 
 class DurableState(msgspec.Struct, frozen=True):
-    """The state that must survive a power failure. Each write replaces it completely.
+    """The heartbeat daemon's state that must survive a power failure.
 
-    Without a state file, `generation` starts at the Unix time. Otherwise peers would mistake a reinstalled node for one
-    of its old incarnations.
+    Each write replaces it completely. Without a state file, the restart counter `generation` starts at the Unix time.
+    Otherwise peers would mistake the packets of a reinstalled node for old ones.
     """
 
     generation: int = 0
@@ -94,7 +94,10 @@ class DatagramReceived(msgspec.Struct, frozen=True, tag=True):
 
 
 class Persisted(msgspec.Struct, frozen=True, tag=True):
-    """The state in the `Persist` effect with this token has been written and fsynced."""
+    """Event: the daemon's state has been written and fsynced.
+
+    `token` identifies the `Persist` request that completed.
+    """
 
     token: int
 
@@ -174,7 +177,10 @@ class SendDatagram(msgspec.Struct, frozen=True, tag=True):
 
 
 class Persist(msgspec.Struct, frozen=True, tag=True):
-    """Write and fsync the state, then deliver `Persisted`. Writes must keep their order and not delay heartbeats."""
+    """Asks the I/O layer to write and fsync the daemon's state file, and then to deliver `Persisted`.
+
+    Writes must keep their order and not delay heartbeats.
+    """
 
     token: int
     state: DurableState

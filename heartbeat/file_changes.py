@@ -11,9 +11,10 @@ from ipc.text.config_file_errors import Severity
 
 
 class AddNode(msgspec.Struct, frozen=True, tag=True):
-    """Add a node to ha.cf. `addresses` holds its (device, address) pair for each unicast link.
+    """Add a node to ha.cf.
 
-    A machine that uses a different interface name finds the interface by the addresses of its existing peers.
+    `addresses` holds its (device, address) pair for each unicast link. If a member calls the interface by another name,
+    it chooses the interface whose existing peers have the most similar addresses.
     """
 
     node: str
@@ -64,14 +65,20 @@ class DropKeys(msgspec.Struct, frozen=True, tag=True):
 
 
 class SetTimes(msgspec.Struct, frozen=True, tag=True):
-    """Apply a new keepalive and deadtime immediately. Send this only to members that report `NodeNow.times`."""
+    """Apply a new keepalive and deadtime immediately.
+
+    Send this only to members that support it, which they show by reporting `NodeNow.times`.
+    """
 
     keepalive_ms: int
     deadtime_ms: int
 
 
 class MeasureTimes(msgspec.Struct, frozen=True, tag=True):
-    """Enable or disable timing measurements. Send this only to members that report `NodeNow.times`."""
+    """Enable or disable latency measurements.
+
+    Send this only to members that support it, which they show by reporting `NodeNow.times`.
+    """
 
     on: bool
 
@@ -304,5 +311,9 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
 
     @property
     def running_keys(self) -> Keys | None:
-        """Return the keys that the node uses now. For an earlier version they are known only if no file has changed."""
+        """Return the keys that the node uses now, or None if they are unknown.
+
+        A node with an earlier release reports only the keys in its file, which are known to be in use only if no file
+        has changed.
+        """
         return self.keys_in_force or (None if self.changes else self.keys)

@@ -60,7 +60,11 @@ def main(arguments: list[str], voice: Transport | None = None) -> None:
 def await_end(
     connection: socket.socket, on_plan: Callable[[CrashAnnouncementPlan], None]
 ) -> CrashAnnouncementPlan | None:
-    """Return the last plan of a process that died, or None if it exited cleanly or sent no plan."""
+    """Wait for the heartbeat daemon to exit.
+
+    If it crashed, return the last messages that it prepared for its peers. Return None if it exited cleanly or prepared
+    none.
+    """
     newest = None
     while True:
         message, descriptors, _, _ = socket.recv_fds(connection, 64, 1)
@@ -76,7 +80,10 @@ def await_end(
 
 
 class CrashAnnouncer:
-    """Sends the prepared crash announcements in order. Each is sent once, because peers reject replays."""
+    """Sends, in order, the messages that the heartbeat daemon prepared to notify its peers of a crash.
+
+    Each is sent once, because peers reject replays.
+    """
 
     def __init__(
         self, plan: CrashAnnouncementPlan, directories: NodeDirectories, voice: Transport | None = None
@@ -94,7 +101,10 @@ class CrashAnnouncer:
                 self._sockets.append((open_send_socket(way), targets))
 
     def announce(self) -> bool:
-        """Report to the peers until the stops have ended. Return whether all resources are stopped."""
+        """Keep telling the peers that this node is stopping its resources after a crash, then send them the outcome.
+
+        Return whether all resources are stopped.
+        """
         self._note(
             "warning",
             "last_words.begin",

@@ -33,7 +33,10 @@ Deaf = tuple[str, str]
 
 
 class Member(msgspec.Struct, frozen=True, order=True, gc=False, cache_hash=True):
-    """An incarnation of a node. A restart or a long pause of the heartbeat daemon increases the generation."""
+    """One run (incarnation) of a node, identified by the node's name and a generation number.
+
+    A restart or a long pause of the heartbeat daemon increases the generation.
+    """
 
     name: str
     generation: int
@@ -53,7 +56,7 @@ class View(msgspec.Struct, frozen=True):
 
 
 class Quorum(msgspec.Struct, frozen=True):
-    """The quorum state of a view."""
+    """The quorum state of a cluster membership."""
 
     quorate: bool
     basis: QuorumBasis
@@ -72,7 +75,11 @@ class Quorum(msgspec.Struct, frozen=True):
     lack a change that the other half of the nodes has acknowledged."""
 
     def allows_writes(self, confirmed_in: int) -> bool:
-        """Return whether a CIB that was last confirmed in the given view may be changed without force."""
+        """Return whether this partition may change the configuration without force.
+
+        `confirmed_in` is the number of the membership view in which a DC last confirmed the CIB. It must be at least
+        `history_since`.
+        """
         return self.config_writes and confirmed_in >= self.history_since
 
 
@@ -127,7 +134,7 @@ class Welcome(msgspec.Struct, frozen=True, tag=True):
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
-    """A new view is in effect. The nodes in `left` left cleanly, and those in `lost` did not."""
+    """A new cluster membership (view) is in effect. The nodes in `left` left cleanly, and those in `lost` did not."""
 
     view: View
     quorum: Quorum
@@ -151,20 +158,25 @@ def unheard(node: str, deaf: Iterable[Deaf]) -> str:
 
 
 class ViewLost(msgspec.Struct, frozen=True, tag=True):
-    """This node is no longer in a view, for example after a pause. The controller must not act or send messages."""
+    """This node is no longer a cluster member, for example after its daemon stalled.
+
+    The controller must not act or send messages.
+    """
 
     reason: str
 
 
 class QuorumChanged(msgspec.Struct, frozen=True, tag=True):
-    """Quorum changed within the current view, for example because initdead expired or the node list changed."""
+    """Quorum changed without a membership change, for example because initdead expired or the node list changed."""
 
     quorum: Quorum
 
 
 class Delivered(msgspec.Struct, frozen=True, tag=True):
-    """A message from another member's controller, delivered in the sender's order and in the view in which it
-    was sent.
+    """A message from another member's controller.
+
+    Messages arrive in the order in which they were sent, and only while the membership is the same as when they were
+    sent.
     """
 
     sender: Member
@@ -173,7 +185,7 @@ class Delivered(msgspec.Struct, frozen=True, tag=True):
 
 
 class PeerProcess(msgspec.Struct, frozen=True, tag=True):
-    """The state of a view member's crmd changed."""
+    """The state of the crmd process on another cluster member has changed."""
 
     node: str
     state: PeerState
@@ -192,10 +204,10 @@ class LongPause(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
-    """The nodes that are still stopping their resources after their heartbeat daemon died. Sent on every change.
+    """The nodes that are still stopping their resources after their heartbeat daemon died.
 
-    Without fencing, no resource may start until the list is empty. A node is listed before the view that excludes it,
-    and only while its crash announcements keep arriving.
+    Sent on every change. Without fencing, no resource may start until the list is empty. A node is listed before it is
+    removed from the membership, and stays listed only while it keeps reporting that it is stopping resources.
     """
 
     nodes: tuple[str, ...]
@@ -204,7 +216,10 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
 
 
 class SelfReset(msgspec.Struct, frozen=True):
-    """An incarnation's promise to reset itself by watchdog if its peers may have declared it lost."""
+    """A node's guarantee that its watchdog resets it if its peers may have declared it lost.
+
+    It applies to one run (incarnation) of the node.
+    """
 
     name: str
     generation: int
@@ -213,7 +228,10 @@ class SelfReset(msgspec.Struct, frozen=True):
 
 
 class SelfResets(msgspec.Struct, frozen=True, tag=True):
-    """The watchdog reset promises of all current and former members of this node's view. Sent on every change."""
+    """Tells the controller which current and former members guarantee to reset themselves by watchdog.
+
+    Sent on every change.
+    """
 
     nodes: tuple[SelfReset, ...]
 
@@ -244,9 +262,9 @@ HeartbeatToController = (
 
 
 class Transmit(msgspec.Struct, frozen=True, tag=True):
-    """Send a payload to the members in `to`, or to all other members if it is empty.
+    """Send a payload to the members in `to`, or to all other members if `to` is empty.
 
-    It is dropped if `view` has ended.
+    The payload is dropped if the membership `view` is no longer current.
     """
 
     to: tuple[str, ...]
@@ -283,16 +301,17 @@ class StillHere(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):
-    """The committed list of voters, which the daemon stores on disk and uses to compute quorum."""
+    """The list of voting nodes from the committed CIB, which the daemon stores on disk and uses to compute quorum."""
 
     nodes: tuple[str, ...]
 
 
 class KnownDown(msgspec.Struct, frozen=True, tag=True):
-    """An incarnation of a node was fenced. Generation 0 means one from before this controller started.
+    """Tells the heartbeat daemon that a node was fenced. Generation 0 means a run of that node from before this
+    controller started.
 
-    The daemon remembers this for a restarted controller, because the CIB status exists only in the controllers' memory.
-    If a view's only controller crashed, the node would otherwise be fenced again, possibly while it boots.
+    The daemon remembers this in case the controller restarts, because the CIB status exists only in the controllers'
+    memory. If a partition's only controller crashed, the node would otherwise be fenced again, possibly while it boots.
     """
 
     name: str

@@ -51,7 +51,7 @@ EngineEffect = TypeVar("EngineEffect")
 
 
 class Lifecycle(Enum):
-    """The lifecycle phase of the node's current incarnation."""
+    """The phase that this node's messaging layer has reached between starting and leaving the cluster."""
 
     BEGINNING = "beginning"
     """The generation is not on disk yet, so the node neither sends nor accepts packets."""
@@ -62,7 +62,7 @@ class Lifecycle(Enum):
 
 
 class MessagingLayer(ABC, Generic[EngineEffect]):
-    """The base class of the top-level cores of the native and Corosync cluster stacks."""
+    """The base class of the membership and messaging state machines of the native and Corosync cluster stacks."""
 
     def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: ResetPromise) -> None:
         self._name = name
@@ -98,7 +98,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @property
     @abstractmethod
     def view(self) -> View | None:
-        """The installed view."""
+        """The cluster membership (view) that is currently in effect."""
 
     @property
     @abstractmethod
@@ -108,7 +108,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @property
     @abstractmethod
     def hears(self) -> tuple[Member, ...]:
-        """The reachable peer incarnations, to which TCP streams should be open."""
+        """The reachable peers, by name and generation, to which TCP connections should be open."""
 
     @property
     @abstractmethod
@@ -121,7 +121,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @abstractmethod
     def _on_incarnation_started(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Start communicating as a new incarnation."""
+        """Start communicating with the peers under a new generation number, after a start or a long stall."""
 
     @abstractmethod
     def _readiness_changed(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
@@ -135,7 +135,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @property
     def me(self) -> Member | None:
-        """This node's incarnation, or None until its generation is on disk."""
+        """This node's name and generation number, or None until the new generation number has been saved to disk."""
         return self._me if self._lifecycle in (Lifecycle.LIVING, Lifecycle.LEAVING) else None
 
     @property
@@ -163,7 +163,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return self._settings.deadtime_ms
 
     def watchdog_timeout_due(self) -> int:
-        """Return the watchdog timeout that the I/O shell must set now, or 0. The shell then calls `watchdog_set`."""
+        """Return the timeout that the daemon must now set on the watchdog device, or 0 if none.
+
+        The daemon reports the result by calling `watchdog_set`.
+        """
         return self._promise.timeout_due(self._relying())
 
     def watchdog_set(self, timeout_ms: int, *, offered_ms: int = 0) -> None:
@@ -226,9 +229,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [*effects, *self._activate_if_ready(now)] if self._lifecycle is Lifecycle.BEGINNING else effects
 
     def _activate_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Activate the new incarnation once its generation is on disk and the previous crash announcer has finished.
+        """Start communicating under the new generation number, once it is on disk and any crash announcer has finished.
 
-        Its first packet makes the peers reject any further announcements of the previous incarnation.
+        The wait is needed because, after the first new packet, the peers reject further messages about the previous
+        daemon's crash.
         """
         generation = self._promises.synced.generation
         if self._predecessor_alive or generation < self._promises.asked.generation:
@@ -344,7 +348,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [*self._draining.installed(view)]
 
     def _notify_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Send a new view to the executor and then to the controller.
+        """Send a new membership to the executor and then to the controller.
 
         In the opposite order, the executor could reject the controller's first request.
         """
@@ -359,10 +363,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason)), *company]
 
     def _notify_changes(self, now: Milliseconds) -> list[LayerEffect]:
-        """Notify the controller of changed peer states, draining nodes and watchdog promises.
+        """Notify the controller of changes in its peers. This runs after each event.
 
-        This runs after each event. The controller must learn that a node is draining before it gets a view without that
-        node.
+        The changes cover the other controllers' states, the nodes that are stopping their resources after a crash, and
+        the nodes that self-fence by watchdog. The controller must learn that a node is still stopping resources before
+        it gets a membership without that node.
         """
         if self._lifecycle is Lifecycle.OVER:
             return []

@@ -90,7 +90,10 @@ GOODBYE_TIMER = "node.goodbye"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
-    """The native messaging layer's state machine. The I/O shell or the simulator performs its effects."""
+    """The native stack's state machine for membership and messaging.
+
+    It performs no I/O, but returns effects for the daemon or the simulator to perform.
+    """
 
     def __init__(
         self,
@@ -102,7 +105,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         message_max: int = MESSAGE_BYTES_MAX,
         ties: Tiebreakers = Tiebreakers(),  # noqa: B008
     ) -> None:
-        """Create the core from the configuration and the node's saved state.
+        """Create the membership state machine from the configuration and the node's saved state.
 
         The configured `nodes` are the voters until `saved` contains a voter list. `settings` is passed to the
         controller. `message_max` limits controller messages, in bytes. `ties` configures the two-node tiebreakers.
@@ -124,7 +127,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The peer incarnations from which a heartbeat arrived within deadtime."""
+        """The peers, by name and generation, from which a heartbeat arrived within deadtime."""
         return self._detector.hears
 
     @property
@@ -143,13 +146,13 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return 0 if self._membership.is_agreeing else self._timing.read_delay_ms(len(self._detector.heard))
 
     def would_lose(self, timer: str, now: Milliseconds) -> bool:
-        """Return whether firing this detector timer now would declare a peer lost."""
+        """Return whether a peer would be declared lost if its failure detection timer, named by `timer`, fired now."""
         heard_at = self._detector.last_heard_of((timer.removeprefix(DETECTOR_TIMERS),))
         return heard_at is not None and now >= heard_at + self._timing.deadtime_ms
 
     @property
     def view(self) -> View | None:
-        """The installed view."""
+        """The cluster membership (view) that is currently in effect."""
         return self._membership.view
 
     @property
@@ -159,7 +162,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     @property
     def arbiter_stance(self) -> int:
-        """This node's arbiter mode, as far as the peer has acknowledged it."""
+        """Whether this node relies on the two-node arbiter, as a mode number.
+
+        A return to relying on it counts only once the peer has acknowledged the change.
+        """
         return self._quorum_state.agreed_stance
 
     @property
@@ -260,7 +266,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return [*effects, *self._membership_effects(began, now)]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """Start a new incarnation after a long pause, because the peers may have continued without this node."""
+        """Rejoin the cluster as if restarted after a long stall, because the peers may have continued without this
+        node.
+        """
         if self._lifecycle is not Lifecycle.LIVING:
             return []
         reason = f"this node was paused for {duration_ms} ms"
@@ -326,7 +334,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return beat
 
     def _acknowledgements(self, now: Milliseconds) -> tuple[int, ...]:
-        """Return the sequence number to acknowledge for each reachable peer, or 0 if the peer may be excluded."""
+        """Return the number of the latest heartbeat from each reachable peer, to acknowledge in this node's heartbeat.
+
+        The number is 0 for a peer that may be excluded from the membership.
+        """
         heard = self._detector.heard
         asked = self._promise.wanted or self._quorum_state.needs_answers
         if not asked and not any(beat.resets_after_ms for beat in heard.values()):
@@ -392,11 +403,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return [*effects, *self._membership_effects(self._membership.on_heartbeat(heartbeat, changed, now), now)]
 
     def _on_crash_announcement(self, word: LastWord, now: Milliseconds) -> list[Effect]:
-        """Handle a crash announcement.
+        """Handle a message that a peer's heartbeat daemon has crashed.
 
-        Without fencing, a node that has stopped all resources is declared lost immediately. This does not apply with
-        fencing, which takes time and could hit the restarted node. Nor does it apply while the node is draining,
-        because another member may have missed that announcement.
+        If fencing is disabled and the peer has stopped all its resources, it is declared lost immediately. With fencing
+        it is not, because fencing takes time and could hit the node after its daemon has restarted. Nor is it while it
+        is still stopping resources, because another member may have missed the message that says so.
         """
         if self._detector.is_superseded(word.sender):
             return []

@@ -31,7 +31,7 @@ NO_ARBITER, COUNTS_ON_ARBITER, WITHOUT_ARBITER = 0, 1, 2
 
 
 class ViewId(msgspec.Struct, frozen=True, order=True, array_like=True):
-    """Identifies a view by its number and the node that proposed it."""
+    """Identifies a cluster membership (view) by its number and the node that proposed it."""
 
     number: int
     coordinator: str
@@ -97,7 +97,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
 
 
 class Propose(msgspec.Struct, frozen=True, tag="p", array_like=True):
-    """First phase: the coordinator asks the members to vote for this view."""
+    """The first phase of a membership change: the proposing node asks the members to vote for this new membership."""
 
     sender: Member
     view: View
@@ -111,7 +111,10 @@ class Propose(msgspec.Struct, frozen=True, tag="p", array_like=True):
 
 
 class Accept(msgspec.Struct, frozen=True, tag="a", array_like=True):
-    """A member's vote for a view. It is stored on disk first, so a node never votes twice for one view number."""
+    """A member's vote for a proposed membership.
+
+    The vote is stored on disk first, so a node never votes twice for one membership number.
+    """
 
     sender: Member
     view: ViewId
@@ -130,7 +133,7 @@ RefusalReason = Literal["number", "busy", "unheard", "origin", "worse", "unwilli
 
 
 class Refuse(msgspec.Struct, frozen=True, tag="r", array_like=True):
-    """A node's rejection of a proposed view."""
+    """A node's rejection of a proposed membership."""
 
     sender: Member
     view: ViewId
@@ -140,14 +143,19 @@ class Refuse(msgspec.Struct, frozen=True, tag="r", array_like=True):
 
 
 class Withdraw(msgspec.Struct, frozen=True, tag="w", array_like=True):
-    """The coordinator has abandoned a proposal and will never install it, so its voters can stop waiting."""
+    """The proposing node has abandoned a proposed membership for good, so the nodes that voted for it can
+    stop waiting.
+    """
 
     sender: Member
     view: ViewId
 
 
 class Install(msgspec.Struct, frozen=True, tag="i", array_like=True):
-    """Second phase: all members voted for the view. A heartbeat that advertises the view has the same effect."""
+    """The second phase of a membership change: all members have voted, so the new membership takes effect.
+
+    A heartbeat that advertises the new membership has the same effect.
+    """
 
     sender: Member
     view: ViewId

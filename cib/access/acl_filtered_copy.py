@@ -17,7 +17,10 @@ class ReadableCopy:
     """
 
     def __init__(self, document: Document, marks: Marks, *, without: str = "", remembering: bool = False) -> None:
-        """Build the copy, omitting the child of `cib` named by `without`. `remembering` enables `originals`."""
+        """Copy the parts of `document` that are readable according to `marks`, the ACL permissions per element.
+
+        `without` names a top-level section to leave out. Set `remembering` if you need to call `originals` later.
+        """
         self._marks = marks
         self._around: set[Element] = set()
         for element in marks:

@@ -27,8 +27,8 @@ def edit_filtered_copy(
 ) -> tuple[Report, ...]:
     """Run `edit` on the part of the document that the user may read, and apply the same changes to the document.
 
-    Return a report for each new reference whose target is missing or hidden. Raise `AccessDeniedError` if the change
-    requires read access that the user lacks.
+    Return a validation error for each new id reference whose target is missing or hidden. Raise `AccessDeniedError` if
+    the change requires read access that the user lacks.
     """
     if request.op in ("erase", "upgrade"):
         # These operations affect the whole document.
@@ -77,7 +77,7 @@ class _EditTransfer:
         """The references that new elements and attributes make to other elements."""
 
     def apply(self) -> None:
-        """Apply the changes in the copy's journal to the real document."""
+        """Apply the user's edits of the ACL-filtered copy to the real document."""
         for entry in self._copy.entries_since(0):
             if isinstance(entry, AttributesChanged):
                 self._before.setdefault(entry.element, dict(entry.before))
@@ -185,13 +185,13 @@ class _EditTransfer:
                 self._arrange(original, child)
 
     def _key(self, shown: Element) -> tuple[str, str | None]:
-        """Return the tag and id that match an element with its replacement."""
+        """Return an element's tag and id, by which a removed element is paired with the element that replaces it."""
         if is_comment(shown):
             return "", shown.text
         return name_of(shown), self._attributes_before(shown).get("id")
 
     def _update_to_match(self, original: Element, wanted: Element) -> None:
-        """Update an original element to match `wanted`, which replaced its copy."""
+        """Make an element of the real document match `wanted`, its replacement in the user's filtered copy."""
         if not is_comment(wanted):
             self._set_attributes(original, self._attributes_before(self._shown[original]), wanted)
             self._arrange(original, wanted)
@@ -204,7 +204,10 @@ class _EditTransfer:
         return next((child for child in alike if child not in self._shown), None)
 
     def _insert_into_hidden(self, hidden: Element, wanted: Element) -> None:
-        """Insert the children of `wanted` into a hidden element. The user may have write access to them."""
+        """Insert the children of `wanted` into an element that ACLs hide from the user.
+
+        A user can have write access to the children of a hidden element.
+        """
         if len(wanted) == 0 or any(name != "id" for name in wanted.attrib):
             raise self._access.refusal(f"create {described(wanted)}")
         self._arrange(hidden, wanted)

@@ -81,7 +81,10 @@ class Access:
         return not any(mark is Mark.WRITE for mark, _ in self.permissions)
 
     def marked_in(self, document: Document) -> tuple[Marks, Marks]:
-        """Evaluate the permissions against `document`, and return the direct and the effective marks."""
+        """Return two maps from the elements of `document` to the ACL permissions that apply to them.
+
+        The first holds the direct XPath matches. The second also denies the elements that refer to denied elements.
+        """
         listed: Marks = {}
         for mark, xpath in self.permissions:
             for element in select_marked(document.root, xpath):
@@ -91,7 +94,10 @@ class Access:
         return listed, marks
 
     def sees_all(self, document: Document) -> bool:
-        """Return whether the user may read everything. Any deny permission counts, even if it matches nothing yet."""
+        """Return whether the user may read everything.
+
+        A user with any deny permission may not, even if that permission matches no element yet.
+        """
         return self.rights_of(document.root).read and not any(mark is Mark.DENY for mark, _ in self.permissions)
 
     def rights(self, element: Element, inherited: Rights) -> Rights:
@@ -110,7 +116,7 @@ class Access:
         return copy_.document
 
     def refusal(self, deed: str) -> AccessDeniedError:
-        """Return the permission error for an action, given as a verb phrase."""
+        """Return the "permission denied" error for an action. `deed` describes the action as a verb phrase."""
         return AccessDeniedError(
             f"the ACLs do not allow user {self.subject.user} to {deed}",
             (
@@ -158,9 +164,9 @@ def permissions_of(document: Document, subject: Subject) -> Iterator[tuple[str, 
 
 
 def may_write_something(document: Document, subject: Subject) -> bool:
-    """Return whether the user has any write permission. Return True if ACLs do not apply or the section is absent.
+    """Return whether the user has any write permission.
 
-    This is cheap because no XPath is evaluated.
+    Return True if ACLs do not apply or the `acls` section is absent. This is cheap because no XPath is evaluated.
     """
     if not acls_apply(document, subject) or document.section("acls") is None:
         return True

@@ -34,7 +34,10 @@ NOTHING = Rights(read=False, write=False)
 
 
 def rights_by(mark: Mark | None, inherited: Rights) -> Rights:
-    """Return the rights to an element with the given mark, whose parent has the rights `inherited`."""
+    """Return the read and write rights to an element.
+
+    `mark` holds the kinds of ACL permission that match the element, and `inherited` the rights to its parent.
+    """
     if mark is None:
         return inherited
     if Mark.DENY in mark:
@@ -43,7 +46,7 @@ def rights_by(mark: Mark | None, inherited: Rights) -> Rights:
 
 
 def rights_in(marks: Marks, element: Element) -> Rights:
-    """Return the rights to an element, from the marks on it and its ancestors."""
+    """Return the read and write rights to an element, from the ACL permissions that match it and its ancestors."""
     rights = NOTHING
     for step in (*reversed(list(element.iterancestors())), element):
         rights = rights_by(marks.get(step), rights)

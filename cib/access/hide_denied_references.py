@@ -35,7 +35,7 @@ _MEMBERS = {tag: (kind.members, kind.least) for tag, kind in OBJECTS.items() if 
 
 
 def deny_references(document: Document, marks: Marks) -> None:
-    """Add a deny mark to every element that would reveal a denied part of the configuration."""
+    """Extend `marks`, the ACL permissions per element, to deny each element that would reveal denied configuration."""
     configuration = document.section("configuration")
     denied = [element for element, mark in marks.items() if Mark.DENY in mark and not _is_in_skipped_section(element)]
     if configuration is None or not denied:
@@ -61,7 +61,10 @@ class _ReferenceHider:
                     self._references.setdefault(identity, []).append(element)
 
     def follow(self, denied: list[Element]) -> None:
-        """Hide references to the denied elements and their descendants, and containers left with too few members."""
+        """Hide all elements that refer to a denied element or its descendants.
+
+        Also hide any container that is then left with too few visible members.
+        """
         waiting = list(denied)
         while waiting:
             around: dict[Element, None] = {}

@@ -8,7 +8,7 @@ OPTIONS, CONSTRAINTS, STATUS = "/crm_config", "/constraints", "/status"
 
 
 class Part(msgspec.Struct, frozen=True):
-    """Accompanies an ACL-filtered document and lists the objects that the user may write."""
+    """The list of objects that a restricted user may write. It is sent along with the user's ACL-filtered CIB."""
 
     writes: tuple[str, ...] = ()
     """Objects that the user may write at least in part: resource ids, node names, and sections as `/SECTION`.

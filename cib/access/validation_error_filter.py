@@ -16,9 +16,10 @@ _OF_OTHERS = "the error is in a part of the CIB that user {} is not allowed to r
 
 
 def filter_error(subject: Subject, document: Document, requests: Sequence[Request], error: SchemaError) -> SchemaError:
-    """Return a validation error with only the reports that the requesting user may see.
+    """Return a validation error with only the messages that the requesting user may see.
 
-    A restricted user sees a report only if all values in it are readable or came from the user's own requests.
+    A restricted user sees a message only if every value that it quotes is readable or came from the user's own
+    requests.
     """
     access = access_for(document, subject)
     if access is None or access.sees_all(document):
@@ -45,7 +46,7 @@ def _names_and_values(root: Element) -> Iterator[str]:
 
 
 def _without_others(report: Report) -> Report:
-    """Return a report without its line number and without details about other elements."""
+    """Return a validation message without its line number and without details about other elements."""
     text = report.text
     if report.code == "id.duplicate":
         text = f"the id '{report.value}' is already in use"

@@ -117,7 +117,10 @@ class _WriteCheck:
             raise self._refusal("move", old)
 
     def _rights_before(self, element: Element, marks: Marks | None = None) -> Rights:
-        """Return the user's rights to an element before the change. `marks` overrides the permissions used."""
+        """Return the user's rights to an element before the change.
+
+        If `marks` is given, use those per-element ACL permissions instead of the user's effective ones.
+        """
         known = self._access.marks if marks is None else marks
         path: list[Element] = []
         current: Element | None = element
@@ -134,7 +137,7 @@ class _WriteCheck:
         return rights_in(self._marks, element)
 
     def _check_replacement(self, old: Element, successor: Element | None) -> None:
-        """Check the removal of `old`, or its replacement by `successor`."""
+        """Check that the ACLs allow the user to remove the element `old`, or to replace it with `successor`."""
         if successor is None:
             if not self._rights_before(old).write:
                 raise self._refusal("remove", old)
@@ -195,7 +198,7 @@ class _WriteCheck:
         return nearest not in self._new and self._document.contains(element)
 
     def _check_escalation(self) -> None:
-        """Reject a gain in permissions unless the user may write the ACL section anyway."""
+        """Reject a change that widens the user's own permissions, unless the user may write the ACL section anyway."""
         if not self._access.writes_lists:
             raise self._access.refusal(_MORE_RIGHTS)
 

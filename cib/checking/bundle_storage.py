@@ -51,7 +51,7 @@ def _risk(bundle: Element, runtime: Element, hosts: int) -> str:
 
 
 def _hosts(document: Document, options: ClusterOptions, bundle: str) -> int:
-    """Count the hosts that plain location constraints allow. Rules are not evaluated."""
+    """Count the nodes on which location constraints allow a bundle to run. Rules are not evaluated."""
     scores: dict[str, int] = {}
     for location in node_locations(document.root.iterfind("configuration/constraints/rsc_location")):
         if location.resource == bundle and location.role not in ("Promoted", "Master"):

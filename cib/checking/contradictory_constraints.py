@@ -22,7 +22,7 @@ _ROLES = ("role", "rsc-role", "with-rsc-role")
 
 
 def check_placement(document: Document, options: ClusterOptions) -> Iterable[Report]:
-    """Yield placement warnings, grouped by kind and in document order."""
+    """Yield warnings about constraints that contradict each other, grouped by kind and in document order."""
     resources, constraints = document.section("resources"), document.section("constraints")
     if resources is None or constraints is None:
         return
@@ -58,7 +58,7 @@ def _check_requirements(document: Document) -> Iterable[Report]:
 
 
 def _plain_colocations(constraints: Element) -> list[Element]:
-    """Return the two-resource colocations that specify neither a role nor a node attribute."""
+    """Return the colocation constraints between two resources that specify neither a role nor a node attribute."""
     found = constraints.iterchildren("rsc_colocation")
     return [
         each

@@ -25,7 +25,7 @@ _SERIAL = "serialize"
 
 
 class Wait(msgspec.Struct, frozen=True):
-    """An edge of the ordering graph: the event `then` waits for `resource`."""
+    """An edge of the ordering graph: the action event `then` cannot occur until an action of `resource` has."""
 
     resource: str
     then: ActionEvent
@@ -62,7 +62,11 @@ def _add(waits: Waits, before: ActionEvent, then: ActionEvent, cause: Element | 
 
 
 def _add_implicit_edges(waits: Waits, resource: Element) -> None:
-    """Add a resource's implicit orderings: begin before end, start before promote, and those of its members."""
+    """Add the orderings that a resource has without any constraint to the ordering graph.
+
+    Each action begins before it ends, and a start precedes a promote. The actions of a group or clone enclose those of
+    its members, and the members of an ordered group start in sequence.
+    """
     name = resource.get("id", "")
     _add(waits, (name, "start"), (name, "start."))
     _add(waits, (name, "start."), (name, "promote"))
@@ -151,7 +155,11 @@ def _pairs(order: Element, named: _Names) -> Iterator[tuple[str, str, str, str]]
 
 
 def _loop(waits: Waits) -> list[Wait]:
-    """Return the explicit edges of a shortest loop through some order constraint, or an empty list."""
+    """Find one ordering loop that contains an order constraint.
+
+    Return the edges of the shortest loop through that constraint, omitting implicit orderings, or an empty list if
+    there is no loop.
+    """
     left = _blocked_events(waits)
     for before in waits:
         for wait in waits[before] if before in left else ():
@@ -165,7 +173,7 @@ def _is_order(cause: Element | None) -> bool:
 
 
 def _blocked_events(waits: Waits) -> set[ActionEvent]:
-    """Return the events that can never occur because they are in a loop or depend on one."""
+    """Return the action events in the ordering graph that can never occur, because they are in or after a loop."""
     awaited = Counter(wait.then for each in waits.values() for wait in each)
     left = {*waits, *awaited}
     coming = [moment for moment in waits if not awaited[moment]]
@@ -180,7 +188,7 @@ def _blocked_events(waits: Waits) -> set[ActionEvent]:
 
 
 def _shortest_path(waits: Waits, start: ActionEvent, end: ActionEvent) -> list[Wait] | None:
-    """Return the shortest path between two events, or None if there is none."""
+    """Return the shortest path between two action events in the ordering graph, or None if there is none."""
     ways: dict[ActionEvent, list[Wait]] = {start: []}
     pending = deque([start])
     while pending and end not in ways:

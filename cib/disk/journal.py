@@ -55,7 +55,10 @@ class Journal:
     """The journal file. Once `append` returns, the entry survives any crash until `clear` is called."""
 
     def __init__(self, files: Files, number: int = 0) -> None:
-        """Continue after `number`, the last sequence number in cib.history. The file may no longer contain it."""
+        """Create a journal whose entries are numbered after `number`, the last sequence number in cib.history.
+
+        The journal file itself may no longer contain the entry with that number.
+        """
         self._files = files
         self._size = 0
         self._length = 0
@@ -65,7 +68,10 @@ class Journal:
         """The highest sequence number assigned so far."""
 
     def newest(self) -> JournalEntry | None:
-        """Return the newest entry, stopping at the first torn or stale one. Return None if there is none."""
+        """Return the newest valid journal entry, or None.
+
+        Reading stops at the first entry that is partly written or stale.
+        """
         data = self._files.read(JOURNAL) or b""
         found = None
         start = last = 0
@@ -115,7 +121,9 @@ class Journal:
         self._is_open = False
 
     def clear(self) -> None:
-        """Start again at the beginning of the file. cib.xml and cib.history must already contain all entries."""
+        """Reset the journal, so that new entries overwrite the file from its beginning. cib.xml and cib.history must
+        already contain all existing entries.
+        """
         self._size = 0
         self._is_open = True
 

@@ -139,7 +139,7 @@ def choose_startup_document(
 
 
 class UnstoredVersion(msgspec.Struct, frozen=True):
-    """The state of cib.xml when the journal holds a newer version."""
+    """Describes an outdated cib.xml: its version, and the last journal entry that it includes."""
 
     base: HistoryPoint | None
     """The version of cib.xml, or None if the file is missing or was edited."""
@@ -148,10 +148,11 @@ class UnstoredVersion(msgspec.Struct, frozen=True):
 
 
 def pending_journal_base(record: StoreRecord | None, found: bytes | None, newest: int) -> UnstoredVersion | None:
-    """Return the state of cib.xml if journal entry `newest` is more recent and must be replayed, or else None.
+    """Check whether cib.xml is older than the journal entry numbered `newest`, which must then be replayed.
 
-    The journal is ignored if cib.history is missing, which indicates a deliberate reset. A cib.xml restored from an
-    archive also takes precedence over the journal.
+    If so, return the version information of cib.xml. Otherwise return None. The journal is ignored if cib.history is
+    missing, which indicates a deliberate reset. A cib.xml restored from an archive also takes precedence over the
+    journal.
     """
     if record is None:
         return None
@@ -178,7 +179,7 @@ def _digest_of(found: bytes | None) -> str:
 
 
 def point_of(record: StoreRecord, digest: str) -> HistoryPoint | None:
-    """Return the history of the version with this digest, or None if the record does not list it."""
+    """Return the version history up to the CIB with this digest, or None if cib.history does not list that CIB."""
     for point in (record.point, record.before):
         if point is not None and point.digest == digest:
             return point
@@ -237,7 +238,10 @@ def _on_disk(version: CibVersion) -> CibVersion:
 
 
 def _edited(document: Document, record: StoreRecord, archives: Archives, source: str) -> Start:
-    """Accept a manual edit of the newest version as the next version. Reject an edit of an older version."""
+    """Handle a cib.xml that was edited by hand.
+
+    An edit of the newest version is accepted as the next version. An edit of an older version is rejected.
+    """
     newest, claimed = record.point, document.version
     if claimed.configuration < newest.version.configuration:
         reason = (

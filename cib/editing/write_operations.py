@@ -94,7 +94,7 @@ def create(document: Document, request: Request) -> None:
 def replace(document: Document, request: Request, *, keep_status: bool = False) -> bool:
     """Replace the matching element with the request's XML.
 
-    Return whether the version must be incremented even if nothing differs.
+    Return True if the CIB version must be incremented even when the new content equals the old.
     """
     element = input_of(request)
     if request.xpath:

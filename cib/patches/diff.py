@@ -64,7 +64,10 @@ class Touched:
 
 
 class DocumentComparison:
-    """The algorithm for comparing two documents. Subclasses can express the same difference with other changes."""
+    """Computes the patch changes between two documents.
+
+    Subclasses can override how children are matched and how differences are expressed.
+    """
 
     def __init__(self, unchanged: Element | None = None) -> None:
         self._unchanged = unchanged
@@ -83,11 +86,14 @@ class DocumentComparison:
         return _without_moved_comments(match_by_key(old_nodes, new_nodes), new_nodes)
 
     def staying(self, pairs: dict[int, int], _old_count: int) -> set[int]:
-        """Return the new positions of the nodes that need not move: their order is the same in both lists."""
+        """Return the new positions of the children that need not move, because their relative order is unchanged."""
         return _longest_ordered(pairs)
 
     def _element(self, before: Element, after: Element, path: str) -> tuple[list[Change], list[Change]]:
-        """Return the deletions below an element, and its other changes."""
+        """Compare two versions of an element.
+
+        Return the deletions in its subtree and, separately, all other changes.
+        """
         others: list[Change] = []
         old, new = attributes_of(before), attributes_of(after)
         change = self.modified(path, old, new) if old != new else None
@@ -119,7 +125,9 @@ class DocumentComparison:
         return self._deleted(old_nodes, kept, path), others
 
     def _deleted(self, old_nodes: list[Element], kept: dict[int, list[Change]], path: str) -> list[Change]:
-        """Return the deletions of children that are not kept, and those inside the kept ones."""
+        """Return the patch's deletions for an element: its removed children, and the deletions inside the remaining
+        ones.
+        """
         deleted: list[Change] = []
         already = 0
         for index, node in enumerate(old_nodes):
@@ -175,13 +183,16 @@ def match_by_key(old_nodes: list[Element], new_nodes: list[Element]) -> dict[int
 
 
 def _without_moved_comments(pairs: dict[int, int], new_nodes: list[Element]) -> dict[int, int]:
-    """Drop pairs of comments that would have to move: a path cannot name one comment of several."""
+    """Remove moved comments from the matched (old, new) children.
+
+    A patch cannot move a comment, because a path cannot distinguish sibling comments.
+    """
     staying = _longest_ordered(pairs)
     return {new: old for new, old in pairs.items() if new in staying or not is_comment(new_nodes[new])}
 
 
 def _longest_ordered(pairs: dict[int, int]) -> set[int]:
-    """Return the new positions of the longest run of nodes whose order is the same in both lists."""
+    """Return the new positions of the largest set of children whose relative order is the same before and after."""
     tails: list[int] = []
     ends: list[int] = []
     previous: dict[int, int | None] = {}

@@ -22,7 +22,7 @@ def changes_of(tree: Tree, entries: list[JournalEntry]) -> tuple[Change, ...]:
 
 
 class _Recording:
-    """Reduces journal entries to their net changes."""
+    """Converts undo journal entries into patch changes, keeping only their net effect."""
 
     def __init__(self, tree: Tree) -> None:
         self._tree = tree
@@ -56,7 +56,10 @@ class _Recording:
             self._deleted.append(Delete(entry.path, entry.position))
 
     def _may_have_shifted(self, parent: Element) -> bool:
-        """Return whether insertions may have shifted the children of `parent`. A patch deletes before it creates."""
+        """Return whether insertions may have shifted the positions of the children of `parent`.
+
+        This matters because a patch applies its deletions before its insertions.
+        """
         return self._vanished or any(node.getparent() is parent for node in self._ever_created)
 
     def _was_renamed(self, node: Element) -> bool:

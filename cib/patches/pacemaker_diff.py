@@ -63,10 +63,12 @@ class PacemakerComparison(DocumentComparison):
 
 
 def displaced(pairs: Iterable[tuple[int, int]], gone: Iterable[int], come: Iterable[int]) -> set[int]:
-    """Return the new positions of the items that moved, given (old position, new position) pairs in order.
+    """Return the new positions of the list items that were reordered.
 
-    The other items have the same order in both lists. A moved item is no longer counted in the list where its position
-    is later.
+    `pairs` holds the (old position, new position) of each surviving item, in order. `gone` and `come` hold the
+    positions of removed and added items, which are not counted when positions are compared. Once an item is found to
+    have moved, it is also no longer counted in the list where it comes later. The items that are not returned have the
+    same order in both lists.
     """
     old_passed, new_passed = sorted(gone), sorted(come)
     found: set[int] = set()

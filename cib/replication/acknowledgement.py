@@ -42,7 +42,7 @@ class Acknowledgements:
 
     @property
     def is_begun(self) -> bool:
-        """Whether any node has stored the oldest pending write."""
+        """Whether at least one node has written the oldest unacknowledged change to its disk."""
         oldest = min((pending.version for pending in self._pending), default=None)
         return oldest is not None and any(kept >= oldest for kept in self._kept.values())
 
@@ -62,9 +62,10 @@ class Acknowledgements:
         self._refused.pop(node, None)
 
     def clear_stored(self) -> None:
-        """Discard all disk reports when the DC gains the right to write.
+        """Forget which configuration version each node has on disk.
 
-        From then on, only confirmed versions count.
+        Call this when the DC becomes allowed to change the configuration. From then on, a stored version counts only if
+        this DC has confirmed it.
         """
         self._kept.clear()
 
@@ -77,7 +78,10 @@ class Acknowledgements:
         return {node for node, kept in self._kept.items() if kept >= version}
 
     def is_durable(self, version: ConfigurationVersion, role: RoleChanged, listed: Collection[str]) -> bool:
-        """Return whether enough nodes have stored the version. `listed` is the document's voter list."""
+        """Return whether enough nodes have the version on disk.
+
+        `listed` names the voting nodes configured in the CIB.
+        """
         return is_write_quorum(self.holders(version), role, listed)
 
     def obstacle(self, role: RoleChanged, listed: Collection[str]) -> str:
@@ -122,10 +126,11 @@ def is_write_quorum(holders: set[str], role: RoleChanged, listed: Collection[str
 
 
 def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str]]:
-    """Return the voter sets that each need a majority: the active voters, and `listed` if it differs by one node.
+    """Return the sets of voting nodes in each of which a majority must store a change.
 
-    Voters change one at a time. A list that differs by more was written for other nodes or is still incomplete, and is
-    ignored.
+    The first set is `votes`, the nodes that vote now. `listed`, the voting nodes configured in the CIB, is a second set
+    if it differs by exactly one node, because votes change one node at a time. A list that differs by more was written
+    for other nodes or is still incomplete, and is ignored.
     """
     in_force, wanted = set(votes), set(listed)
     if wanted and len(in_force ^ wanted) == 1:
@@ -134,7 +139,7 @@ def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str
 
 
 def _lacking(able: set[str], role: RoleChanged, listed: Collection[str]) -> tuple[int, set[str]]:
-    """Return the number of copies required, and the node set in which `able` falls short of that number."""
+    """Return how many nodes must store a change, and among which nodes, when the nodes in `able` are too few."""
     if not role.majority:
         return len(role.members), set(role.members)
     among = next(votes for votes in electorates(role.votes, listed) if not _majority(able, votes))

@@ -23,7 +23,10 @@ from cib.values.validation_reports import Report
 
 
 class Examine(msgspec.Struct, frozen=True, tag=True):
-    """Effect: validate a configuration in the background. The reply is `Examined` with the same token."""
+    """Asks the I/O layer to validate a configuration in the background.
+
+    The result arrives as an `Examined` event with the same `token`.
+    """
 
     token: int
     document: bytes
@@ -31,14 +34,20 @@ class Examine(msgspec.Struct, frozen=True, tag=True):
 
 
 class ReadDocument(msgspec.Struct, frozen=True, tag=True):
-    """Effect: parse another node's document in the background. The reply is `DocumentRead` with the same token."""
+    """Asks the I/O layer to parse another node's CIB in the background.
+
+    The result arrives as a `DocumentRead` event with the same `token`.
+    """
 
     token: int
     document: bytes
 
 
 class TryOut(msgspec.Struct, frozen=True, tag=True):
-    """Effect: apply a large write to a copy of the CIB. The reply is `TriedOut` with the same token."""
+    """Asks the I/O layer to apply a large write to a copy of the CIB in the background.
+
+    The result arrives as a `TriedOut` event with the same `token`.
+    """
 
     token: int
     document: bytes
@@ -52,7 +61,10 @@ class TryOut(msgspec.Struct, frozen=True, tag=True):
 
 
 class PatchCopy(msgspec.Struct, frozen=True, tag=True):
-    """Effect: apply a large patch from the DC to a copy. The reply is `DocumentRead` with the same token."""
+    """Asks the I/O layer to apply a large patch from the DC to a copy of the CIB in the background.
+
+    The result arrives as a `DocumentRead` event with the same `token`.
+    """
 
     token: int
     document: bytes
@@ -82,7 +94,7 @@ class TriedOut(msgspec.Struct, frozen=True, tag=True):
 
 
 class Examined(msgspec.Struct, frozen=True, tag=True):
-    """Event: the background validation of a configuration finished with these reports."""
+    """Event: the background validation of a configuration has finished. It carries the errors and warnings found."""
 
     token: int
     reports: tuple[Report, ...]

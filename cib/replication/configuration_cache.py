@@ -34,7 +34,10 @@ class _Part:
 
 
 class _Section:
-    """The cache for one section: its own tag, its parts, and the combined texts, which are rebuilt when empty."""
+    """The cached XML text of one configuration section and of each of its children.
+
+    The text of the whole section is rebuilt on demand after a change.
+    """
 
     __slots__ = ("_canonical", "_text", "is_judged", "parts", "shell", "unjudged")
 
@@ -168,7 +171,7 @@ class ConfigurationParts:
         return enclose(shell, [known.text for known in self._sections.values()])
 
     def _frame(self) -> Element:
-        """Return the document without its status and without the parts that are known to be valid.
+        """Return a reduced CIB for validation, without the status and the elements already known to be valid.
 
         Parsing the cached texts is faster than copying elements.
         """
@@ -266,7 +269,10 @@ class ConfigurationParts:
         return part
 
     def _count(self, part: _Part, by: int) -> None:
-        """Add a part to the size, id and reference counts (`by` 1), or remove it (`by` -1)."""
+        """Add a cached element to the configuration's size, id and reference counts.
+
+        With `by` -1, subtract it instead.
+        """
         self._size += by * len(part.text)
         for identity in part.ids:
             before = self._owners.get(identity, 0)
@@ -286,7 +292,7 @@ class ConfigurationParts:
 
 
 def _unvalidated_text(section: Element, known: _Section) -> bytes:
-    """Return the text of a section without the parts that are known to be valid."""
+    """Return the XML text of a section without the children that are already known to be valid."""
     if section.tag in _LISTS or known.is_judged:
         return enclose(known.shell.text, [part.text for part in known.unjudged.values()])
     return known.text

@@ -19,9 +19,10 @@ PersisterEffect = Persist | SetTimer | Note
 
 
 class Persister:
-    """Tracks the version on disk, the write in flight, and whether a newer version is waiting.
+    """Schedules the writes of the CIB to disk, one at a time.
 
-    After each write, only the newest waiting version is written, so one fsync can cover many changes.
+    It tracks the version on disk, the write in progress, and whether a newer version is waiting. After each write, only
+    the newest waiting version is written, so one fsync can cover many changes.
     """
 
     def __init__(self, kept: HistoryPoint | None, settings: ReplicaSettings) -> None:

@@ -22,14 +22,16 @@ TIMER_PREFIX = "replica."
 
 
 class RoleChanged(msgspec.Struct, frozen=True, tag=True):
-    """Event: names the DC that orders writes from now on.
+    """Event: tells the replica which node is now the DC, and so decides the order of CIB writes.
 
-    With role `none`, there is no DC and writes wait. With `member`, the replica follows `dc`. With `dc`, this node
-    orders writes, starting from its current document.
+    With role `none`, there is no DC and writes wait. With `member`, the replica follows the node `dc`. With `dc`, this
+    node orders writes, starting from its current document.
 
-    Before it sends `dc`, the controller must choose the winning history among all responsive members and install that
-    document with `Adopt`. Configuration writes also require that these members have a majority of the votes. The event
-    is repeated with the same view and round when only quorum, voters or members change.
+    Before the controller assigns the role `dc`, it must choose the authoritative CIB among all responsive members and
+    install that CIB with `Adopt`. Configuration writes also require that these members have a majority of the votes.
+
+    When only quorum, voting nodes or members change, the event is repeated with the same membership view and election
+    round.
     """
 
     role: Literal["dc", "member", "none"]
@@ -67,14 +69,14 @@ class ClientWrite(msgspec.Struct, frozen=True, tag=True):
 
 
 class MessageFrom(msgspec.Struct, frozen=True, tag=True):
-    """Event: a message arrived from another replica in the current view."""
+    """Event: a message arrived from the CIB replica of another node in the current membership."""
 
     sender: str
     message: ReplicaMessage
 
 
 class Persisted(msgspec.Struct, frozen=True, tag=True):
-    """Event: the `Persist` effect with this token completed, and the version is on disk."""
+    """Event: a configuration version is now on disk. `token` identifies the `Persist` request that completed."""
 
     token: int
 
@@ -108,7 +110,7 @@ StoreEvent = Persisted | PersistFailed
 
 
 class SendTo(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send a message to these members, which never include this node."""
+    """Asks the I/O layer to send a replication message to other members. This node is never a recipient."""
 
     members: tuple[str, ...]
     message: ReplicaMessage
@@ -158,13 +160,19 @@ class Adopted(msgspec.Struct, frozen=True, tag=True):
 
 
 class AdoptionEnded(msgspec.Struct, frozen=True, tag=True):
-    """Effect: an `Adopt` has finished. `ok` is false if its document could not be parsed."""
+    """Notifies the controller that the CIB replacement requested with `Adopt` has finished.
+
+    `ok` is false if the new CIB could not be parsed.
+    """
 
     ok: bool
 
 
 class InStep(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this replica is now synchronised with the DC of the given view and round."""
+    """Notifies the controller that the local CIB is now synchronised with the DC's.
+
+    The membership view and election round identify that DC.
+    """
 
     view: int
     round: int
@@ -172,9 +180,10 @@ class InStep(msgspec.Struct, frozen=True, tag=True):
 
 
 class Committed(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this configuration version and all earlier ones are durable. Only a DC that may write emits it.
+    """Notifies the controller that this configuration version and all earlier ones are on enough disks to be durable.
 
-    Changes that a crash must not undo, especially a new voter, take effect at this point rather than at `Changed`.
+    Only a DC that may change the configuration emits it. Changes that a crash must not undo, especially a new node's
+    quorum vote, take effect at this point rather than at `Changed`.
     """
 
     version: ConfigurationVersion

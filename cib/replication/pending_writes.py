@@ -25,7 +25,7 @@ class PendingWrite(msgspec.Struct, frozen=True):
 
 
 class PendingWrites:
-    """This node's unanswered writes, ordered by sequence number."""
+    """The CIB writes of local clients that the DC has not answered yet, ordered by sequence number."""
 
     def __init__(self, node: str, incarnation: int, deadline_ms: int) -> None:
         self._node = node
@@ -58,13 +58,13 @@ class PendingWrites:
         return forward
 
     def advance_incarnation(self, known: WriteId | None) -> None:
-        """Ensure that this replica's incarnation is newer than any earlier one of this node that the new DC knows.
+        """Raise the incarnation number in this node's write ids above any earlier number that the new DC knows.
 
-        The incarnation is derived from the uptime, so after a reboot it can be lower than before, or equal. The DC
-        would then drop new writes as obsolete or mistake them for duplicates.
+        The number identifies one run of this replica. It is derived from the uptime, so after a reboot it can be lower
+        than before, or equal. The DC would then drop new writes as obsolete or mistake them for duplicates.
 
-        `known` is this node's last write in the DC's document. A node that starts alone has stale information, so two
-        incarnations can see the same `known`. Each adds its own start time to keep their numbers distinct.
+        `known` is the id of this node's last write in the DC's CIB. A node that starts alone has stale information, so
+        two runs can see the same `known`. Each run adds its own start time to keep the numbers distinct.
         """
         if known is not None and self._conflicts_with(known):
             self._incarnation = known.incarnation + 1 + self._started
@@ -79,7 +79,7 @@ class PendingWrites:
         return not self._has_sent or known.number >= self._next
 
     def mark_outcomes_unknown(self) -> None:
-        """Mark all pending writes as possibly applied, because the term in which they were sent has ended."""
+        """Mark all pending writes as possibly applied, because the term of the DC to which they were sent has ended."""
         self._waiting = {number: replace(waiting, in_doubt=True) for number, waiting in self._waiting.items()}
 
     def settle(self, write: WriteId) -> PendingWrite | None:

@@ -41,7 +41,7 @@ class ReplicaSettings(msgspec.Struct, frozen=True):
 
 
 class ReplicaState:
-    """A replica's document, history and write ledger, which are always updated together."""
+    """A replica's CIB, its version history and its record of applied writes, which are always updated together."""
 
     def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
         assert point.version == parts.document.version, (
@@ -64,7 +64,7 @@ class ReplicaState:
         return self.document.version
 
     def next_token(self) -> int:
-        """Return a new token that matches a background job with its result."""
+        """Return a new identifier for a background job, by which the job's result is recognised later."""
         self._token += 1
         return self._token
 
@@ -96,7 +96,7 @@ class ReplicaState:
     def advance(
         self, settled: tuple[Settled, ...], digest: str, members: tuple[str, ...], *, forced: bool = False
     ) -> None:
-        """Update the history and the ledger after the given writes were applied to the document.
+        """Update the version history and the record of applied writes after the writes `settled` changed the CIB.
 
         `digest` identifies the new configuration version, and is empty if only the status changed. For `forced`, see
         `ChainEntry`.
@@ -115,9 +115,9 @@ class ReplicaState:
             self.ledger.add(each)
 
     def find(self, write: WriteId) -> Settled | None:
-        """Return the record of a write if the document already contains it.
+        """Return the record of a client write if it was already applied to this CIB.
 
-        The ledger does not survive a restart, but the history on disk lists the writes of recent configuration
+        The in-memory records do not survive a restart, but the history on disk lists the writes of recent configuration
         versions.
         """
         version = self._made.get(write)
@@ -138,11 +138,15 @@ class ReplicaState:
         *,
         count_past: bool = False,
     ) -> list[Diverged | Adopted | Note]:
-        """Replace the state with another node's document. Save the local one unless it is an ancestor of the new one.
+        """Replace the local CIB with another node's CIB.
 
-        `settled` lists the writes in the new document. If it is None, the local records that the document must contain
-        are kept. With `count_past`, `num_updates` is raised above a higher local value, so that the version on the
-        future DC does not decrease.
+        The local CIB is saved as a conflicting copy if it has changes that the new one lacks.
+
+        `settled` lists the writes that were applied to the new CIB. If it is None, the local records are kept for those
+        writes that the new CIB is certain to contain.
+
+        With `count_past`, `num_updates` is raised above a higher local value, so that the version on the future DC does
+        not decrease.
         """
         effects: list[Diverged | Adopted | Note] = []
         document = parts.document
@@ -186,7 +190,7 @@ def _writes_of(point: HistoryPoint) -> dict[WriteId, CibVersion]:
 
 
 class _Origin:
-    """The applied writes from one incarnation of one replica."""
+    """The applied CIB writes that came from one node during one run (incarnation) of its replica."""
 
     __slots__ = ("floor", "incarnation", "settled")
 
@@ -197,7 +201,10 @@ class _Origin:
 
 
 class WriteLedger:
-    """The applied writes of each node's latest incarnation. Earlier incarnations cannot resend theirs."""
+    """Records which CIB writes were applied, so that a resent write is not applied twice.
+
+    Only the writes since each node's last restart are kept, because a node cannot resend earlier ones.
+    """
 
     def __init__(self) -> None:
         self._origins: dict[str, _Origin] = {}
@@ -233,13 +240,13 @@ class WriteLedger:
         return None if origin is None else WriteId(node, origin.incarnation, max(origin.settled, default=origin.floor))
 
     def content(self) -> tuple[Settled, ...]:
-        """Return all records, for inclusion in a snapshot."""
+        """Return the records of all applied writes, to be sent to another node along with the whole CIB."""
         return tuple(
             origin.settled[number] for _, origin in sorted(self._origins.items()) for number in sorted(origin.settled)
         )
 
     def replace(self, content: tuple[Settled, ...]) -> None:
-        """Replace all records with those from a snapshot."""
+        """Replace the records of applied writes with those received along with another node's CIB."""
         self._origins.clear()
         for settled in content:
             self.add(settled)

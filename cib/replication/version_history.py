@@ -24,7 +24,7 @@ RECENT_MAX = 128
 
 
 class Stamp(msgspec.Struct, frozen=True, order=True):
-    """Identifies a DC's term by the number of its quorate view and the election round."""
+    """Identifies a DC's term of office by the sequence number of its quorate membership and the election round."""
 
     view: int
     round: int
@@ -34,7 +34,11 @@ NO_STAMP = Stamp(0, 0)
 
 
 class WriteId(msgspec.Struct, frozen=True, order=True, array_like=True):
-    """The unique id of a write: the node and incarnation of the replica that received it, and a sequence number."""
+    """The unique id of a CIB write.
+
+    It consists of the node that received the write, the run (incarnation) of that node's replica, and a sequence
+    number.
+    """
 
     node: str
     incarnation: int
@@ -88,7 +92,10 @@ class Relation(Enum):
 
 
 def relation(ours: HistoryPoint, theirs: HistoryPoint) -> Relation:
-    """Compare two histories. One that is too old to compare counts as diverged, since an extra copy is harmless."""
+    """Return how the version histories of two CIBs are related.
+
+    A history that is too old to compare counts as diverged, because saving a needless conflicting copy is harmless.
+    """
     if ours.version.configuration == theirs.version.configuration and ours.digest == theirs.digest:
         return Relation.SAME
     if _contains(theirs, ours):
@@ -108,15 +115,20 @@ def _contains(longer: HistoryPoint, shorter: HistoryPoint) -> bool:
 
 
 def choose(points: Sequence[HistoryPoint], *, cold_start: bool = False) -> int:
-    """Return the index of the history that the cluster should use. `points` must not be empty.
+    """Choose the CIB that the cluster should use, and return its index in `points`.
 
-    At a cold start (no member comes from a running quorate view), the highest `admin_epoch` wins, as the operator's
-    override. The next criteria are the stamp, the confirmed version, and the full version triple. The digest breaks
-    ties, so that all nodes choose alike. Among identical histories, the first is chosen.
+    `points` holds the version history of each node's CIB and must not be empty. The criteria are, in order:
 
-    Safety: an acknowledged change was stored by a majority under some stamp S. Any later quorate view includes one of
-    those nodes, whose stamp is at least S. A history with a later stamp was confirmed by a DC that itself chose among a
-    majority, so by induction it contains the change.
+    - At a cold start (no member comes from a running quorate partition), the highest `admin_epoch`. This is the
+      operator's override.
+
+    - The latest DC term (the stamp), then the highest version that a DC confirmed, then the highest full CIB version.
+
+    - The digest, so that all nodes break ties alike. Among identical histories, the first is chosen.
+
+    No acknowledged change is lost. Such a change was stored by a majority during some term S. Any later quorate
+    membership includes one of those nodes, whose history has at least term S. A history with a later term was confirmed
+    by a DC that itself chose among a majority, so by induction it contains the change.
     """
     assert points, "choosing the newest CIB requires at least this node's version history"
 
@@ -141,22 +153,22 @@ def extend(
     *,
     forced: bool = False,
 ) -> HistoryPoint:
-    """Return the history with a new configuration version at its end, under the same stamp."""
+    """Return the CIB history with a new configuration version appended. The recorded DC term stays the same."""
     entry = ChainEntry(version.configuration, digest, point.stamp, forced, writes)
     confirmed = point.confirmed if forced else version.configuration
     return HistoryPoint(version, digest, point.stamp, confirmed, (*point.recent, entry)[-RECENT_MAX:], members)
 
 
 def confirm(point: HistoryPoint, stamp: Stamp, members: tuple[str, ...]) -> HistoryPoint:
-    """Return the history with its newest version, and so all before it, confirmed under a stamp."""
+    """Return the CIB history with all its versions marked as confirmed by the DC of the term `stamp`."""
     return msgspec.structs.replace(point, stamp=stamp, confirmed=point.version.configuration, members=members)
 
 
 def history_ending_at(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
-    """Return the history that ends with the last of these entries.
+    """Build a CIB history that ends with the last version in `entries`.
 
-    It uses the stamp under which that version was created, because a later stamp may have confirmed versions that are
-    missing here.
+    The history gets the DC term in which that version was created, because the DC of a later term may have confirmed
+    versions that are missing here.
     """
     last = entries[-1]
     version = CibVersion(last.version.admin_epoch, last.version.epoch, 0)

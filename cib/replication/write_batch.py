@@ -59,10 +59,10 @@ class Batch:
         *,
         examined: bool = False,
     ) -> None:
-        """Start an empty batch.
+        """Start an empty batch of CIB writes.
 
-        `obstacle` returns the reason why a configuration change could not be stored (see `Acknowledgements`).
-        `examined` skips validation because the result is known to be valid.
+        `obstacle` is a callback that returns the reason why too few nodes can store a configuration change (see
+        `Acknowledgements`). Set `examined` to skip validation when the result is already known to be valid.
         """
         self._holding = holding
         self._role = role
@@ -126,9 +126,10 @@ class Batch:
         self._record_accepted(forward, results, configuration=configuration or waits, was_so=waits)
 
     def install_copy(self, forward: Forward, tried: Tried, copied: Attributes) -> None:
-        """Install the configuration that a write produced on a copy. On `CibError`, nothing is changed.
+        """Replace the live configuration with a copy to which a write was already applied in the background.
 
-        The write must be the only one in its batch. `copied` holds the root attributes from when the copy was made.
+        On `CibError`, nothing is changed. The write must be the only one in its batch. `copied` holds the root
+        attributes from when the copy was made.
         """
         document, parts = self._holding.document, tried.parts
         if parts.size > self._settings.configuration_max:
@@ -165,7 +166,10 @@ class Batch:
         return self._holding.validator(document)
 
     def _check(self, forward: Forward, listed: tuple[str, ...]) -> None:
-        """Reject a configuration change that lacks quorum, cannot reach enough disks, or changes several voters."""
+        """Reject a configuration change that lacks quorum or cannot reach enough disks.
+
+        Also reject one that adds or removes more than one voting node.
+        """
         if forward.force:
             return
         if not self._role.config_writes:
@@ -201,7 +205,11 @@ class Batch:
 
 
 def _merge_volatile(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:
-    """Merge concurrent changes to volatile root attributes into `wanted`, unless the write changed them itself."""
+    """Update `wanted`, the `cib` attributes after a background write, with volatile values that changed meanwhile.
+
+    `copied` holds the attributes from before the write, and `present` the live ones. An attribute that the write itself
+    changed keeps the written value.
+    """
     for name in _VOLATILE_ATTRIBUTES:
         if wanted.get(name) != copied.get(name):
             continue

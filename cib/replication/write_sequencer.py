@@ -61,7 +61,7 @@ QUEUE_MAX = 8192
 
 
 class Sequencer:
-    """Orders, applies and acknowledges writes on the DC. An instance lasts for exactly one term."""
+    """Orders, applies and acknowledges CIB writes on the DC. An instance lasts for one term of office of that DC."""
 
     def __init__(
         self, settings: ReplicaSettings, holding: ReplicaState, persister: Persister, role: RoleChanged
@@ -85,7 +85,7 @@ class Sequencer:
 
     @property
     def stamp(self) -> Stamp:
-        """This DC's term."""
+        """The identifier of this DC's term of office: its membership number and election round."""
         return Stamp(self._role.view, self._role.round)
 
     # beginning a term
@@ -109,7 +109,7 @@ class Sequencer:
         return [*(self._announce(newcomers) if newcomers else []), *self._acknowledge(now)]
 
     def _confirm(self) -> list[Effect]:
-        """Stamp the newest configuration version with this term before anything is acknowledged.
+        """Mark the newest configuration version as confirmed in this DC's term, before any write is acknowledged.
 
         See `cib.replication.version_history` for the safety argument. A partition that may not write confirms nothing,
         because its history must not win over that of a partition that accepted changes.
@@ -133,7 +133,10 @@ class Sequencer:
     # writes
 
     def submit(self, forward: Forward, now: Milliseconds) -> list[Effect]:
-        """Queue a write. A duplicate is never applied again, but may get its earlier answer."""
+        """Queue a client's CIB write for the next commit.
+
+        A resent write is never applied twice, but its earlier reply may be sent again.
+        """
         if (answers := self._traceless.answers_to(forward)) is not None:
             return answers
         settled = self._holding.find(forward.id)
@@ -161,7 +164,7 @@ class Sequencer:
         return self._gather(now) if is_status_only(forward) and not forward.at_once else [SetTimer(COMMIT_TIMER, now)]
 
     def _gather(self, now: Milliseconds) -> list[Effect]:
-        """Schedule a commit for after the events that are already pending."""
+        """Schedule a commit of the queued writes, to run after the events that are already waiting to be processed."""
         if self._gathering:
             return []
         self._gathering = True
@@ -328,7 +331,10 @@ class Sequencer:
         return effects
 
     def end_grouping(self, now: Milliseconds) -> list[Effect]:
-        """Release the held configuration writes, once earlier ones are acknowledged or GROUP_TIMER fires."""
+        """Schedule the configuration writes that were delayed so that they could be committed together.
+
+        This happens once the earlier writes are acknowledged or GROUP_TIMER fires.
+        """
         self._grouping = False
         return self._gather(now) if self._queue else []
 
@@ -349,7 +355,7 @@ class Sequencer:
         return self._acknowledge(now)
 
     def own_disk_changed(self, now: Milliseconds) -> list[Effect]:
-        """Update the acknowledgements after a local disk write succeeded or failed."""
+        """Re-evaluate which pending writes can be acknowledged, after the DC's own disk write succeeded or failed."""
         self._note_own_disk()
         return self._acknowledge(now)
 
@@ -362,7 +368,11 @@ class Sequencer:
             self._acknowledgements.record_stored(node, self._kept_version(kept.version.configuration, kept.confirmed))
 
     def _kept_version(self, version: ConfigurationVersion, confirmed: ConfigurationVersion) -> ConfigurationVersion:
-        """Return the version to count as stored. If the partition may write, only the confirmed version counts."""
+        """Return the version that a node is considered to have on disk when writes are acknowledged.
+
+        This is the version that the DC has confirmed if the partition may change the configuration, and `version`
+        otherwise.
+        """
         return confirmed if self._role.config_writes else version
 
     def _acknowledge(self, now: Milliseconds) -> list[Effect]:
@@ -460,7 +470,10 @@ class _ReplyCache:
         self._by_node.setdefault(write.node, {})[write] = answers
 
     def answers_to(self, forward: Forward) -> list[Effect] | None:
-        """Return the cached replies to a write, or None. Also discard the entries that its sender no longer needs."""
+        """Return the cached replies to a write, or None.
+
+        Also discard the cached replies that the sending node no longer needs.
+        """
         known = self._by_node.get(forward.id.node, {})
         while known:
             oldest = next(iter(known))

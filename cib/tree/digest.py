@@ -27,7 +27,7 @@ VOLATILE = frozenset({*FILTERED, "num_updates", "have-quorum", "dc-uuid", "no-qu
 
 
 def filtered_digest(root: Element) -> str:
-    """Return Pacemaker's digest of a whole document, as patches and pings carry it (32 hex digits)."""
+    """Return the Pacemaker-compatible digest of a whole CIB that is used in patches and CIB pings (32 hex digits)."""
     return hashlib.md5(canonical(root), usedforsecurity=False).hexdigest()
 
 

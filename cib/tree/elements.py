@@ -218,7 +218,7 @@ class Tree:
         return len(self._journal)
 
     def entries_since(self, mark: int) -> list[JournalEntry]:
-        """Return the journal entries since `mark`, oldest first."""
+        """Return the undo journal entries after the position `mark`, oldest first."""
         return self._journal[mark:]
 
     @property
@@ -227,9 +227,9 @@ class Tree:
         return self._journal[-1] if self._journal else None
 
     def entry_before(self, mark: int) -> JournalEntry | None:
-        """Return the journal entry just before `mark`.
+        """Return the undo journal entry just before the position `mark`, or None.
 
-        While it is the same object, all earlier entries are unchanged.
+        If a later call returns the same object, the journal is unchanged up to that position.
         """
         return self._journal[mark - 1] if 0 < mark <= len(self._journal) else None
 
@@ -238,7 +238,7 @@ class Tree:
         self._journal.clear()
 
     def undo_to(self, mark: int) -> None:
-        """Undo all changes since `mark`, restoring even the order of attributes."""
+        """Undo all changes after the journal position `mark`, restoring even the order of attributes."""
         while len(self._journal) > mark:
             entry = self._journal.pop()
             if isinstance(entry, AttributesChanged):
@@ -254,7 +254,10 @@ class Tree:
                 self._reattach(entry)
 
     def undo_for_redo(self, mark: int) -> list[JournalEntry]:
-        """Undo all changes since `mark`, and return entries that redo them when passed to `reverse`."""
+        """Undo all changes after the journal position `mark`.
+
+        Return journal entries that can be passed to `reverse` to redo the changes.
+        """
         end = self.mark()
         self.reverse(self._journal[mark:])
         taken_back = self._journal[end:]

@@ -21,9 +21,9 @@ _MARKUP = re.compile(
 
 
 def located(reports: Iterable[Report], root: Element, data: bytes, source: str) -> tuple[Report, ...]:
-    """Return the reports with file name, line and column added. `root` must have been parsed from `data`.
+    """Return validation messages with file name, line and column added.
 
-    A report whose position cannot be determined keeps its original line.
+    `root` must have been parsed from `data`. A message whose position cannot be determined keeps its original line.
     """
     known = tuple(report.of_file(source) for report in reports)
     if not known:
@@ -53,7 +53,7 @@ _Place = tuple[str, str, int]
 
 
 class _ElementIndex:
-    """Maps a report to the zero-based index of its element in document order."""
+    """Finds the element that a validation message concerns, as a zero-based index in document order."""
 
     def __init__(self, root: Element) -> None:
         self.count = 0
@@ -69,7 +69,10 @@ class _ElementIndex:
             self.count += 1
 
     def index_of(self, report: Report) -> int | None:
-        """Return the index of the reported element, or of its child on the reported line, such as a reference."""
+        """Return the document-order index of the element that a validation message concerns, or None.
+
+        If the message's line is that of a child, such as a reference, return the child's index.
+        """
         place = (report.element, report.id, report.line)
         return self._by_place.get(place, self._inside.get(place))
 
@@ -84,7 +87,10 @@ def _text(data: bytes, encoding: str) -> str:
 
 
 def _start_tags(text: str, wanted: set[int], count: int) -> dict[int | None, re.Match[str]]:
-    """Return the start tags with the wanted indexes, or nothing if the text does not have exactly `count` tags."""
+    """Locate the start tags in XML text whose document-order indexes are in `wanted`.
+
+    Return an empty dict unless the text has exactly `count` start tags.
+    """
     found: dict[int | None, re.Match[str]] = {}
     number = 0
     for match in _MARKUP.finditer(text):

@@ -71,9 +71,10 @@ _TEXT = re.compile(rb">\s*[^<\s]|>\s+</|<!\[|<\?|\0")
 
 
 def _may_have_text(data: bytes) -> bool:
-    """Return whether the input may contain text nodes. Asking the tree would double the parse time of small inputs.
+    """Return whether raw XML may contain text nodes, using a quick search of its bytes.
 
-    Anything that may indicate another encoding counts as text, because the byte pattern could then miss it.
+    Searching the parsed tree would double the parse time of small inputs. The result is also True if the input may use
+    another encoding, because the byte search could then miss text.
     """
     return len(data) > _SMALL_BYTES or _TEXT.search(data) is not None
 
@@ -226,7 +227,7 @@ _NOT_PLAIN = re.compile(r'[&<>"\t\n\r{]')
 
 
 def new_element(name: str, attributes: Mapping[str, str] | None = None, /, **more: str) -> Element:
-    """Return a new element; underscores in keywords are kept."""
+    """Create an XML element. Keyword arguments become attributes, and underscores in their names are not converted."""
     return etree.Element(name, {**attributes, **more} if attributes else more)
 
 
@@ -405,7 +406,7 @@ def select_marked(root: Element, expression: str) -> list[Element]:
 
 
 def path_step(element: Element) -> str:
-    """Return one step of a patch path: the name, with the id where there is one."""
+    """Return the XPath step that identifies an element in a CIB patch: its tag, plus its id if it has one."""
     identity = element.get("id")
     return f"/{name_of(element)}[@id='{identity}']" if identity is not None else f"/{name_of(element)}"
 

@@ -46,7 +46,7 @@ _CHEAP = frozenset({"last", "position", "count", "local-name", "namespace-uri", 
 
 
 class _NodeSetEstimate(NamedTuple):
-    """Upper bounds on the matches of a subexpression over all its evaluations."""
+    """Upper bounds on the number of XML nodes that an XPath subexpression matches, over all its evaluations."""
 
     times: float
     """The number of evaluations."""
@@ -78,10 +78,11 @@ class CostlyExpression(CibError):
 
 
 def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = False) -> bool:
-    """Return whether an XPath exceeds both the per-element limit and the total limit for this document's size.
+    """Return whether an XPath is too expensive to evaluate.
 
-    An expression that cannot be estimated is costly. With `answered`, the cost includes serialising the result, in
-    which nested matches appear repeatedly.
+    It is if its estimated cost exceeds both the limit per element and the total limit for this document, or if the cost
+    cannot be estimated. With `answered`, the cost includes serialising the result, in which nested matches appear
+    repeatedly.
     """
     if not expression:
         return False
@@ -151,9 +152,10 @@ class _Estimator:
     # --- expressions
 
     def expression(self, times: float, repeated: float) -> _NodeSetEstimate | None:
-        """Parse an expression. Return its estimated matches if it is a single node set, or else None.
+        """Parse an XPath expression and add its cost to the total.
 
-        `times` is the number of evaluations, and `repeated` is the number for the same context element.
+        Return an estimate of its matches if it is a single node set, or else None. `times` is how often the expression
+        is evaluated in total, and `repeated` is how often for any one context element.
         """
         before = self._operand(times, repeated)
         alone = True
@@ -184,7 +186,7 @@ class _Estimator:
         return found
 
     def _as_text(self, found: _NodeSetEstimate) -> None:
-        """Add the cost of converting the matches to strings, which visits all their descendants."""
+        """Add the cost of converting matched elements to strings. XPath visits all their descendants to do that."""
         if found.attributes:
             self.work += found.total * self._length
         else:
@@ -262,7 +264,10 @@ class _Estimator:
         return self._along("descendant-or-self", found)[0]._replace(nested=True)
 
     def _along(self, axis: str, found: _NodeSetEstimate) -> tuple[_NodeSetEstimate, float, float]:
-        """Estimate a step along an axis. Return its matches, the total visits, and the visits per element."""
+        """Estimate one XPath step along an axis such as `child` or `descendant`.
+
+        Return the estimated matches, the total number of element visits, and the number of visits per element.
+        """
         times, total, repeated, size = found[:4]
         n = self._elements
         several = size > 1

@@ -52,7 +52,7 @@ class NodeStateRemoved(msgspec.Struct, frozen=True, tag=True):
 
 
 class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
-    """A history entry was written."""
+    """An operation result was written to a resource's history in the CIB."""
 
     node: str
     resource: str
@@ -87,7 +87,7 @@ class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
 
 
 class OperationForgotten(msgspec.Struct, frozen=True, tag=True):
-    """A history entry was removed."""
+    """An entry was removed from a resource's operation history in the CIB."""
 
     node: str
     resource: str

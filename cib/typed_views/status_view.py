@@ -149,7 +149,7 @@ def recorded_agent(document: Document, node_id: str, resource: str) -> tuple[str
 
 
 def history_attributes(document: Document, node_id: str, resource: str) -> dict[str, str]:
-    """Return the attributes of a resource's `lrm_resource` on a node, or none if it has no such element."""
+    """Return the attributes of a resource's `lrm_resource` element on a node. The result is empty if there is none."""
     element = _history(document, node_id, resource)
     return {} if element is None else dict(element.items())
 

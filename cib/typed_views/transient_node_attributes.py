@@ -32,7 +32,9 @@ def transient_values(document: Document, node_id: str, *, only_private: bool = F
 
 
 def foreign_names(document: Document, node_id: str) -> set[str]:
-    """Return the names of a node's attributes that occur under ids other than those that `cib.status` assigns."""
+    """Return the names of a node's transient attributes whose XML ids differ from those that Pacekeeper would
+    assign.
+    """
     set_id = f"status-{node_id}"
     return {
         pair.get("name", "")
@@ -58,7 +60,7 @@ def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element,
 def may_affect_scheduling(document: Document, name: str) -> bool:
     """Return whether a node attribute can affect scheduling: it is built in, or the configuration refers to it.
 
-    Names are compared in their id form, because a patch gives only the id of a deleted attribute.
+    Names are compared as they are spelled in XML ids, because a patch gives only the id of a deleted attribute.
     """
     configuration = document.section("configuration")
     naming = () if configuration is None else configuration.iter(*_NAMING)

@@ -28,9 +28,10 @@ class UpgradedCopy(NamedTuple):
 
 
 def upgrade_in_memory(root: Element) -> UpgradedCopy:
-    """Return a document with current option names and locations, leaving the original unchanged.
+    """Return the CIB with obsolete options renamed and moved to their current sections.
 
-    Raise `SchemaError` if the upgrade fails, because the configuration would otherwise be misread.
+    The original is unchanged. Raise `SchemaError` if the upgrade fails, because the configuration would otherwise be
+    misread.
     """
     if not has_former_options(root):
         return UpgradedCopy(root)

@@ -54,7 +54,9 @@ def upgrade_to_3(root: Element) -> list[Report]:
 
 
 def _expand_references(configuration: Element) -> None:
-    """Replace each set that has an `id-ref` with a copy of its target, if that is a set of the same kind."""
+    """Replace each attribute set that has an `id-ref` with a copy of the referenced set, if both are of the
+    same kind.
+    """
     for holder in [each for each in configuration.iter(*_SETS) if each.get("id-ref") is not None]:
         wanted = holder.get("id-ref", "")
         originals = [each for each in configuration.iter(name_of(holder)) if each.get("id") == wanted]
@@ -69,7 +71,9 @@ def _expand_references(configuration: Element) -> None:
 
 
 def _restore_references(configuration: Element) -> None:
-    """Turn expanded sets back into references if they still equal their originals."""
+    """Turn the attribute sets that were copied for the upgrade back into `id-ref`s, if they still equal their
+    originals.
+    """
     for written in [each for each in configuration.iter(*_SETS) if each.get("id", "").startswith(_COPY)]:
         wanted = written.get("id", "").removeprefix(_COPY)
         originals = [each for each in configuration.iter(name_of(written)) if each.get("id") == wanted]
@@ -114,7 +118,9 @@ class _Step:
     # cluster options
 
     def cluster_options(self) -> None:
-        """Rename options, drop those that are gone, and move defaults of resources and operations to their sections."""
+        """Upgrade the cluster options: rename or drop obsolete ones, and move defaults to `rsc_defaults` and
+        `op_defaults`.
+        """
         for holder in list(self._configuration.iterfind("crm_config/cluster_property_set")):
             for pair, name, value in _pairs(holder):
                 if name in CLUSTER_NAMES:
@@ -186,7 +192,11 @@ class _Step:
             _remove_if_empty(holder)
 
     def meta_attributes(self, resource: Element) -> None:
-        """Stop resources that use the removed isolation feature, and convert failure stickiness to a threshold."""
+        """Upgrade a resource's obsolete meta attributes.
+
+        A resource that uses the removed isolation feature is configured as stopped. A failure stickiness of -INFINITY
+        becomes `migration-threshold=1`.
+        """
         for holder in list(resource.iterchildren("meta_attributes")):
             first = True
             for pair, name, value in _pairs(holder):
@@ -263,7 +273,7 @@ def _meta_set_like(holder: Element, identity: str) -> Element:
 def _to_operation_meta(operation: Element) -> None:
     """Move an operation's misplaced instance attributes to its meta attributes.
 
-    An attribute is dropped instead if a later set without a rule also defines it.
+    An attribute is dropped instead if a later, unconditional `instance_attributes` set also defines it.
     """
     holders = list(operation.iterchildren("instance_attributes"))
     moved: list[tuple[Element, list[Element]]] = []

@@ -130,7 +130,10 @@ def _drop_meta_attribute(holder: Element, pair: Element, place: str, told: Upgra
 
 
 def _keep_one_of_each_name(configuration: Element, holder: Element) -> None:
-    """Remove duplicate nvpairs, keeping the effective one: the first, or the first after the last `#default`."""
+    """Remove nvpairs with duplicate names from an attribute set, keeping the one that takes effect.
+
+    That is the first nvpair with the name or, if any has the value `#default`, the first after the last such nvpair.
+    """
     by_name: dict[str, list[Element]] = {}
     for pair in holder.iterchildren("nvpair"):
         wanted = pair.get("id-ref")
@@ -184,7 +187,10 @@ def _drop_high_levels(configuration: Element, told: UpgradeReports) -> None:
 
 
 def _restore_referenced(configuration: Element, before: Element) -> None:
-    """Replace the first reference to each removed element with a copy of that element."""
+    """Repair `id-ref`s to elements that the upgrade removed.
+
+    The first reference to each is replaced with a copy of the removed element.
+    """
     known = {each.get("id") for each in configuration.iter("*")}
     for reference in list(configuration.iter("*")):
         wanted = reference.get("id-ref")
@@ -245,7 +251,10 @@ def _drop_lifetime(constraint: Element, told: UpgradeReports) -> None:
 
 
 def _split(location: Element, prefix: str) -> list[Element]:
-    """Return one location constraint per rule. The first holds the shared children, and the others refer to them."""
+    """Split a location constraint into one constraint per rule.
+
+    The first new constraint contains the resource sets and the lifetime, and the others refer to them by `id-ref`.
+    """
     parts: list[Element] = []
     for number, rule in enumerate(location.findall("rule"), 1):
         part = new_element("rsc_location", **{str(name): str(value) for name, value in location.attrib.items()})
@@ -280,9 +289,10 @@ def _retarget_permissions(configuration: Element, old: str, new: list[str]) -> N
 
 
 def _lifetime_as_rule(location: Element, prefix: str) -> None:
-    """Replace a location's lifetime with a rule that requires the original condition and any lifetime rule.
+    """Convert a location constraint's `lifetime` element into an ordinary rule.
 
-    The score is copied to the outer rule, because only that one is used.
+    The new rule matches if the constraint's original condition and at least one lifetime rule match. The score is
+    copied to the new rule, because only the outermost rule's score is used.
     """
     lifetime = location.find("lifetime")
     if lifetime is None:
@@ -362,7 +372,10 @@ def _remove(element: Element, gone: set[str]) -> None:
 
 
 def _remove_constraints(configuration: Element, gone: set[str]) -> None:
-    """Remove the constraints on removed resources. A set constraint is kept while any of its sets has members."""
+    """Remove the constraints on removed resources.
+
+    A constraint with resource sets is kept if any set still has members.
+    """
     for reference in list(configuration.iter("resource_ref")):
         if reference.get("id") in gone:
             _drop(reference)

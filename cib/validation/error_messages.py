@@ -33,7 +33,10 @@ ELEMENTS_MAX = 20_000
 
 
 def explain(grammar: Grammar, root: Element) -> tuple[Report, ...]:
-    """Return a document's schema errors in document order. The result is empty if none is found within the limits."""
+    """Return readable descriptions of a document's schema errors, in document order.
+
+    The search is limited, so the result can be empty even for an invalid document.
+    """
     explanation = _Explanation()
     explanation.element(root, grammar.start)
     return tuple(explanation.reports)
@@ -172,7 +175,7 @@ class _Explanation:
 
 
 def _element_names(pattern: Pattern) -> list[str]:
-    """Return the names of the elements that may come next, sorted."""
+    """Return the sorted names of the elements that the schema pattern allows next."""
     names: set[str] = set()
     waiting = [pattern]
     while waiting:
@@ -191,7 +194,7 @@ def _element_names(pattern: Pattern) -> list[str]:
 
 
 def _open_attributes(pattern: Pattern) -> list[AttributePattern]:
-    """Return the attributes that may still come in a start tag."""
+    """Return the attributes that the schema pattern still allows in the current start tag."""
     found: list[AttributePattern] = []
     waiting = [pattern]
     while waiting:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 
 class Pattern:
-    """Base of all patterns; compared by identity."""
+    """The base class of RELAX NG schema patterns. Patterns are compared by identity."""
 
     __slots__ = ("nullable",)
     nullable: bool
@@ -93,7 +93,10 @@ class Interleave(_Pair):
 
 
 class After(_Pair):
-    """Matches the remaining content of an open element (`left`), then the content after its end tag (`right`)."""
+    """A schema pattern for a partly validated element.
+
+    `left` matches the rest of the element's content, and `right` matches what follows its end tag.
+    """
 
     __slots__ = ()
 
@@ -188,7 +191,10 @@ def one_or_more(inner: Pattern) -> Pattern:
 
 
 def apply_after(function: Callable[[Pattern], Pattern], pattern: Pattern) -> Pattern:
-    """Apply `function` to the right side of each `After` alternative in the pattern."""
+    """Transform with `function` the part of a schema pattern that follows the current element's end tag.
+
+    That part is the `right` side of each `After` alternative.
+    """
     if isinstance(pattern, After):
         return after(pattern.left, function(pattern.right))
     if isinstance(pattern, ChoicePattern):
@@ -197,7 +203,7 @@ def apply_after(function: Callable[[Pattern], Pattern], pattern: Pattern) -> Pat
 
 
 def open_tag(pattern: Pattern, name: str) -> Pattern:
-    """Return the pattern that remains after reading the name in a start tag."""
+    """Advance validation past the name in a start tag, and return the schema pattern that the rest must match."""
     if isinstance(pattern, ChoicePattern):
         return choice(open_tag(pattern.left, name), open_tag(pattern.right, name))
     if isinstance(pattern, ElementPattern):
@@ -222,7 +228,10 @@ def open_tag(pattern: Pattern, name: str) -> Pattern:
 
 
 def consume_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool]) -> Pattern:
-    """Return the pattern that remains after reading an attribute. `fits` tests its value against a pattern."""
+    """Advance validation past an attribute, and return the schema pattern that the rest must match.
+
+    `fits` tests the attribute's value against a pattern.
+    """
     if isinstance(pattern, AttributePattern):
         return EMPTY if pattern.name in (None, name) and fits(pattern.content) else NOT_ALLOWED
     if isinstance(pattern, After):
@@ -241,7 +250,10 @@ def consume_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], boo
 
 
 def close_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
-    """Return the pattern that remains after a complete start tag. `lenient` ignores missing attributes."""
+    """Advance validation past the end of a start tag, and return the schema pattern that the rest must match.
+
+    `lenient` ignores missing attributes.
+    """
     if isinstance(pattern, AttributePattern):
         return EMPTY if lenient else NOT_ALLOWED
     if isinstance(pattern, After):
@@ -258,7 +270,10 @@ def close_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
 
 
 def end_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
-    """Return the pattern that remains after an end tag. `lenient` ignores missing children."""
+    """Advance validation past an end tag, and return the schema pattern that the rest must match.
+
+    `lenient` ignores missing children.
+    """
     if isinstance(pattern, ChoicePattern):
         return choice(end_tag(pattern.left, lenient=lenient), end_tag(pattern.right, lenient=lenient))
     if isinstance(pattern, After):

@@ -75,7 +75,7 @@ def parse_period(text: str, zone: tzinfo, now: int) -> tuple[tuple[int, tzinfo],
 
 
 def format_instant(instant: int, zone: tzinfo = UTC, form: str = CALENDAR) -> str:
-    """Format a Unix time in a time zone, with its UTC offset. The formats in seconds ignore the zone."""
+    """Format a Unix time in a time zone, with its UTC offset. Formats that print a count of seconds ignore the zone."""
     if form == SECONDS:
         return str(instant - _FIRST_YEAR_S)
     if form == EPOCH:

@@ -26,7 +26,7 @@ _LAST_CYCLE = 24
 
 
 class Duration(msgspec.Struct):
-    """Calendar amounts that are added to an instant, largest unit first; each may be negative."""
+    """An ISO 8601 duration in calendar units, each of which may be negative. Larger units are added to a time first."""
 
     years: int = 0
     months: int = 0
@@ -254,7 +254,10 @@ def add_duration(instant: int, duration: Duration, zone: tzinfo = UTC) -> int:
 
 
 def compare_with_pattern(instant: int, pattern: DatePattern, zone: tzinfo = UTC) -> int:
-    """Return 0 if a time matches a `date_spec`, or else -1 or 1 if the first mismatched unit is too low or too high."""
+    """Compare a time with a `date_spec`, and return 0 if it matches.
+
+    Otherwise return -1 if the first field that does not match is below its range, or 1 if it is above.
+    """
     day, second = wall_clock(instant, zone)
     more, current = calendar(day)
     week_year, week, weekday = current.isocalendar()

@@ -150,7 +150,10 @@ def _trace_back(
 
 
 def _groups_on(way: list[tuple[NfaState, int]]) -> dict[int, tuple[int, int]]:
-    """Return the group spans along an NFA path. The last repetition wins, unless it is empty and optional."""
+    """Return the start and end of each capture group, given the NFA states that a match passed through.
+
+    For a repeated group, the last repetition counts, unless it is both empty and optional.
+    """
     opened: dict[int, int] = {}
     spans: dict[int, tuple[int, int]] = {}
     settled: dict[int, tuple[int, int]] = {}

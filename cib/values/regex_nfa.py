@@ -99,7 +99,11 @@ class Nfa:
         return made
 
     def _up_to(self, times: int, inner: Tree, following: NfaState) -> NfaState:
-        """Compile up to `times` optional repetitions. The first are skipped first, so that groups match as in glibc."""
+        """Build the NFA states that match `inner` zero to `times` times, and return the first state.
+
+        With fewer repetitions, the earliest copies of `inner` are the ones skipped, so that capture groups match as in
+        glibc.
+        """
         copies = [self._compile(inner, following, optional=True)]
         for _ in range(times - 1):
             copies.append(self._compile(inner, copies[-1], optional=True))

@@ -109,7 +109,10 @@ _PLACES = {"<": WORD_START, ">": WORD_END, "b": AT_WORD, "B": IN_WORD, "`": STAR
 
 
 def size_of(tree: Tree, *, unrolled: bool = False) -> int:
-    """Return an expression's size with repetitions expanded. `unrolled` adds one copy for each unbounded loop."""
+    """Return the size of a parsed regular expression, counting a repeated part once per repetition.
+
+    With `unrolled`, an unbounded repetition counts once more than its minimum.
+    """
     match tree:
         case Sequence(parts=parts) | Alternation(branches=parts):
             return 1 + sum(size_of(part, unrolled=unrolled) for part in parts)
@@ -263,7 +266,10 @@ class RegexParser:
         return lambda character: low <= character <= high
 
     def _bracket_end(self, opened: int) -> str | Test:
-        """Parse one bracket item, and return its character or the predicate of its character class."""
+        """Parse one item of a `[...]` expression.
+
+        Return its character, or a test function for a class like `[:alpha:]`.
+        """
         character = self._next()
         if not character:
             raise PatternError(f"the '[' at character {opened} is not closed")

@@ -135,7 +135,7 @@ def _condition_passes(condition: Condition, context: RuleContext) -> bool:
 
 
 def expand_submatches(text: str, submatches: tuple[str, ...]) -> str:
-    """Replace %0 to %9 by the sub-matches of the location's resource pattern."""
+    """Replace %0 to %9 with the groups that a location constraint's `rsc-pattern` captured."""
     if "%" not in text or not submatches:
         return text
     parts: list[str] = []

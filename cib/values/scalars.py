@@ -66,7 +66,7 @@ def score_or(text: str | None, default: int = 0) -> int:
 
 
 def format_score(score: int) -> str:
-    """Return the text of a score, with the infinities by name."""
+    """Format a score as text, using INFINITY and -INFINITY for the limits."""
     if score >= INFINITY:
         return "INFINITY"
     if score <= MINUS_INFINITY:

@@ -21,9 +21,9 @@ class ConfigurationVersion(NamedTuple):
 
 
 class CibVersion(NamedTuple):
-    """A version triple; a later document compares greater.
+    """A CIB version (`admin_epoch`, `epoch`, `num_updates`).
 
-    Source: Pacemaker Explained, "CIB properties".
+    A newer version compares greater. Source: Pacemaker Explained, "CIB properties".
     """
 
     admin_epoch: int

@@ -51,7 +51,10 @@ class Shown(Struct, frozen=True):
 
 
 class DryRunResult(Struct, frozen=True):
-    """A preview, and the writes that the controller still has to check. The writes may contain secrets."""
+    """An action's preview, and the CIB writes that the controller has yet to validate.
+
+    The writes may contain secrets.
+    """
 
     shown: Shown
     writes: tuple[Write, ...]
@@ -65,14 +68,17 @@ class ConfirmedAction(Struct, frozen=True):
 
 
 def version_of(snapshot: Snapshot) -> Version:
-    """Return the CIB version of a live cluster. Return UNKNOWN for a file, whose edits need not change the version."""
+    """Return the CIB version of a live cluster.
+
+    Return UNKNOWN for a CIB file, because a file can be edited without changing its version.
+    """
     return snapshot.reading.document.version if snapshot.reading.live is not None else UNKNOWN
 
 
 class ActionQueue:
-    """Previews, confirms and runs the actions of one console.
+    """Previews, confirms and runs the cluster actions that console users request.
 
-    Methods that receive a snapshot must run in the page thread.
+    Methods that receive a snapshot must run in the page rendering thread.
     """
 
     def __init__(
@@ -81,10 +87,11 @@ class ActionQueue:
         say: AuditLogger = to_the_journal,
         memory: int | None = None,
     ) -> None:
-        """Create the queue.
+        """Create the action queue.
 
-        `others` maps action names to factories for definitions that depend on the request and the user. A factory may
-        raise Failure. `say` receives audit records. `memory` is the backing file of `Jobs`.
+        `others` adds actions whose definition depends on the request and the user. It maps each action name to a
+        function that builds the definition or raises Failure. `say` receives audit records. `memory` is the descriptor
+        of the file that preserves jobs across restarts.
         """
         self._others, self._say = others or {}, say
         self._signer = Signer()
@@ -158,9 +165,10 @@ class ActionQueue:
         return self.job(agreement.number, agreement.user) if agreement.number in self._jobs else None
 
     def confirm_if_unchanged(self, agreement: Confirmation, version: Version) -> ConfirmedAction | None:
-        """Return the confirmed action if it needs no new preview, otherwise None.
+        """Return the action that the user confirmed if it can start without a new preview, otherwise None.
 
-        An unexpired confirmation needs none if the CIB is still at `version` or if the user skipped the preview.
+        It can if the confirmation has not expired, and either the CIB is still at `version` or the user skipped the
+        preview.
         """
         if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
             return None
@@ -171,7 +179,7 @@ class ActionQueue:
         )
 
     def compare_with_preview(self, agreement: Confirmation, shown: Shown) -> ConfirmedAction | Shown:
-        """Compare a confirmation with a new preview.
+        """Check what the user confirmed against a fresh preview of the same action.
 
         Return the confirmed action, or the preview if the user must confirm again.
         """
@@ -182,9 +190,10 @@ class ActionQueue:
         return ConfirmedAction(agreement, shown.preview)
 
     def resolve_token(self, snapshot: Snapshot, expect: str, user: str) -> ConfirmedAction | Job | Shown:
-        """Resolve a confirmation token to a confirmed action, its existing job, or a new preview to confirm.
+        """Decide what to do with a submitted confirmation token.
 
-        Raise Failure if the action cannot run.
+        Return the action if it may start, its job if it has already started, or a new preview if the user must confirm
+        again. Raise Failure if the action cannot run.
         """
         agreement = self.verify_token(expect, user)
         known = self.existing_job(agreement) or self.confirm_if_unchanged(agreement, version_of(snapshot))

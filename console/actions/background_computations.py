@@ -28,7 +28,10 @@ class BackgroundResults(Generic[Result]):
         """Each computation with its start time."""
 
     async def find(self, key: Key, prepare: Callable[[], Callable[[], Result]], within_s: float) -> Result | None:
-        """Start or join a computation and return its result, or None after `within_s`. Raise Failure if it failed."""
+        """Start the background computation for `key`, unless it is already running, and wait for its result.
+
+        Return None if it is not ready within `within_s` seconds. Raise Failure if it failed.
+        """
         task = self._known(key) or self._begin(key, prepare)
         await asyncio.wait((task,), timeout=within_s)
         if not task.done():

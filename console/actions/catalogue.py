@@ -45,7 +45,7 @@ def command_of(order: Order, kind: ActionDefinition) -> str:
 
 
 def action_for_remedy(remedy: Remedy) -> Order | None:
-    """Return the console action that implements a remedy, or None if there is none."""
+    """Return the console action that carries out a suggested fix, or None if there is none."""
     words = (*remedy.action.split(), *remedy.arguments)
     if words in _SAME:
         return _SAME[words]

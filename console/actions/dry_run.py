@@ -43,5 +43,5 @@ class MemoryBackend(Backend):
         self.document = document
 
     def client(self) -> Client:
-        """Raise BackendError, because a copy has no cluster connection."""
+        """Raise BackendError, because an in-memory copy of the CIB has no cluster connection."""
         raise BackendError(exit_codes.DISCONNECT, "this action cannot be previewed without a running cluster")

@@ -56,7 +56,7 @@ class _NotifyingBackend(Backend):
 
 
 class _PartialViewBackend(_NotifyingBackend):
-    """A backend wrapper that adds the public cluster state to a CIB that an ACL has filtered."""
+    """A backend wrapper that adds the cluster membership, which every user may see, to an ACL-filtered CIB."""
 
     def read(self) -> bytes:
         return with_membership(super().read(), self.client().state())
@@ -124,9 +124,10 @@ def _work(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Ch
 def _record_undo(
     job: Job, kind: ActionDefinition, before: bytes, keep: Callable[[Change], None], *, is_live: bool
 ) -> None:
-    """Record how to undo the job.
+    """Record how to undo a job.
 
-    The action is replayed on a copy, which excludes concurrent changes by other users.
+    Its action is replayed on a copy of the CIB, so that the recorded change does not include concurrent changes by
+    other users.
     """
     if kind.back:
         job.back = Order(kind.back, job.order.name)

@@ -47,9 +47,10 @@ class ForkedWorker(Generic[Result]):
         self._room = asyncio.Semaphore(AT_ONCE_MAX)
 
     async def run(self, prepare: Callable[[], Callable[[], Result]]) -> Result:
-        """Call `prepare` in the page thread, then run the function that it returns in a child.
+        """Run a computation in a forked child and return its result.
 
-        Raise Failure on errors. Cancellation kills the child.
+        `prepare` is called first, in the page rendering thread, and returns the function to run. Raise Failure on
+        errors. Cancellation kills the child.
         """
         async with self._room:
             forking = asyncio.ensure_future(self._engine.run(lambda: _fork(prepare())))

@@ -76,7 +76,11 @@ class Jobs:
     """A thread-safe store of the most recent jobs."""
 
     def __init__(self, memory: int | None = None) -> None:
-        """Load earlier jobs from `memory`, the descriptor of a private file that outlives this process, if given."""
+        """Create the job store.
+
+        If `memory` is given, load earlier jobs from that file descriptor, which refers to a private file that outlives
+        this process.
+        """
         self._memory = memory
         self._one = Lock()
         self._kept: dict[str, _StoredJob] = {}

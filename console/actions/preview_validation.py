@@ -20,7 +20,11 @@ NOT_CHECKED = "ACLs and quorum were not checked. The cluster may still reject th
 
 
 async def checked(found: DryRunResult, connect: Callable[[], Awaitable[Backend]], within_s: float) -> Shown:
-    """Return the preview, with a note if the controller gives no verdict in time. Raises Failure for a rejection."""
+    """Have the controller validate an action's CIB writes in a dry run, and return the action's preview.
+
+    Raise Failure if the controller rejects the writes. If it does not answer in time, the preview states that they were
+    not checked.
+    """
     if not found.writes:
         return found.shown
     try:

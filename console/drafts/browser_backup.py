@@ -19,7 +19,7 @@ from manage.language.secret_values import MASK, is_masked
 
 
 class BrowserCopy(Struct, frozen=True):
-    """The objects that a draft changes, in crm syntax before and after the change."""
+    """The browser's backup of a configuration draft: each changed object in crm syntax, before and after the change."""
 
     names: tuple[str, ...]
     was: str

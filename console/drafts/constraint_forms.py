@@ -33,7 +33,10 @@ _ABOUT_COLOCATION = (
 
 
 def is_simple(thing: ConfigurationObject) -> bool:
-    """Return whether a constraint has a form. Locations with a rule, pattern or resource set do not."""
+    """Return whether a constraint can be edited in a web form.
+
+    Location constraints with a rule, pattern or resource set cannot.
+    """
     if isinstance(thing, Location):
         return bool(thing.resource and thing.node)
     return isinstance(thing, (Colocation, Order))

@@ -36,7 +36,10 @@ def _thing(element: Element) -> ConfigurationObject:
 
 
 def in_its_section(made: Element, model: Element) -> Element:
-    """Wrap `made` in the parent section of `model` if it is a set of defaults, whose meaning depends on the section."""
+    """Wrap the element `made` in `rsc_defaults` or `op_defaults` if `model` is an attribute set in that section.
+
+    The meaning of such a set depends on its section. Any other element is returned unchanged.
+    """
     section = parent_of(model)
     if model.tag != "meta_attributes" or section is None:
         return made

@@ -61,8 +61,8 @@ class DraftedConfiguration(Struct, frozen=True):
 class Draft:
     """A user's pending configuration changes, with undo and redo.
 
-    Only the page thread may edit a draft. Other threads may read `stage`. The `now` argument of each method is the
-    current CIB without status, which must not be modified.
+    Only the page rendering thread may edit a draft. Other threads may read `stage`. The `now` argument of each method
+    is the current CIB without status, which must not be modified.
     """
 
     def __init__(self, user: str, now: Element) -> None:
@@ -80,13 +80,13 @@ class Draft:
 
     @property
     def stage(self) -> DraftStage:
-        """Return the current stage."""
+        """Return the draft's state at the current position in its undo history."""
         stages, place = self._at
         return stages[place]
 
     @property
     def is_applied(self) -> bool:
-        """Return whether the current stage has been applied."""
+        """Return whether the draft, in its current state, has been applied to the cluster."""
         return self.applied == self.stage.number
 
     @property
@@ -110,9 +110,9 @@ class Draft:
         return seen[2]
 
     def change(self, now: Element, said: str, work: Callable[[WorkingCopy], object]) -> list[str]:
-        """Apply the edit `work` as a new step and return its notices. If `work` raises, the draft is unchanged.
+        """Edit the draft by calling `work`, as one undoable step, and return any messages for the user.
 
-        Editing an object that has a conflict resolves that conflict.
+        If `work` raises, the draft is unchanged. Editing an object that has a conflict resolves that conflict.
         """
         view = self.view(now)
         copy = WorkingCopy.between(now, view.copy.cib)
@@ -153,7 +153,10 @@ class Draft:
         return said
 
     def _step(self, now: Element, said: str, document: Element, clashes: list[MergeConflict]) -> None:
-        """Record a step. Objects with unresolved conflicts keep their old base, so that the conflicts persist."""
+        """Add an edit to the draft's undo history, based on the current CIB.
+
+        Objects with unresolved merge conflicts stay based on their old version, so that the conflicts are not lost.
+        """
         view = self.view(now)
         if len(clashes) == len(view.clashes) and canonical_xml(document) == canonical_xml(view.copy.cib):
             return
@@ -163,7 +166,7 @@ class Draft:
         self.add_stage(base, document, said)
 
     def add_stage(self, base: Element, document: Element, said: str) -> None:
-        """Append a stage that changes `base` into `document`."""
+        """Add an entry to the draft's undo history, in which the draft changes the CIB `base` into `document`."""
         names = tuple(touched_names(WorkingCopy.between(base, document)))
         made = DraftStage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
         stages, place = self._at
@@ -191,12 +194,12 @@ def _is_same(one: Element, other: Element) -> bool:
 
 
 def copy_of(stage: DraftStage) -> WorkingCopy:
-    """Return a stage as a working copy on its original base."""
+    """Return a saved state of a draft as a working copy, relative to the CIB on which that state was based."""
     return WorkingCopy.between(parse_xml(zlib.decompress(stage.base)), parse_xml(zlib.decompress(stage.text)))
 
 
 def merge_stage(stage: DraftStage, now: Element) -> DraftedConfiguration:
-    """Merge a stage into the current configuration."""
+    """Merge the changes in a saved state of a draft into the cluster's current configuration."""
     document, clashes = merged(copy_of(stage), now)
     for each in clashes:
         _put(document.root, each.key, each.resolved("yours"))

@@ -101,7 +101,7 @@ def _is_plain(content: AttributeSet, keyword: str) -> bool:
 
 
 def values_in(content: AttributeSet | None) -> dict[str, str]:
-    """Return the attributes of a set that have a value."""
+    """Return the attributes in an attribute set that have a value."""
     return {pair.name: pair.value for pair in content.pairs if pair.value is not None} if content is not None else {}
 
 
@@ -153,9 +153,10 @@ def given_values(given: Mapping[str, str], keyword: str) -> dict[str, str]:
 
 
 def with_values(sets: tuple[object, ...], keyword: str, given: Mapping[str, str]) -> tuple[object, ...]:
-    """Return the attribute sets updated with submitted values.
+    """Return the attribute sets updated with submitted form values.
 
-    An empty value removes the attribute. A mask keeps the existing secret.
+    An empty value removes the attribute. If the placeholder for a hidden secret is submitted, the existing secret is
+    kept.
     """
     content = plain_set(sets, keyword)
     before = values_in(content)

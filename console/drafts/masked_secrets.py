@@ -11,7 +11,7 @@ from manage.language.secret_values import MASK
 
 
 def unmasked(element: Element, copy: WorkingCopy) -> Element:
-    """Replace the masks in submitted XML with the original secrets, where those are known."""
+    """Replace the placeholders for hidden secrets in submitted XML with the real values, where those are known."""
     for part in reversed([part for part in descendants(element) if part.tag in RESOURCES and part is not element]):
         unmask(part, copy.root, copy.base)
     unmask(element, copy.root, copy.base)
@@ -19,7 +19,7 @@ def unmasked(element: Element, copy: WorkingCopy) -> Element:
 
 
 def masks_left(copy: WorkingCopy) -> list[Report]:
-    """Return an error for each mask whose secret is unknown, so that the mask is not saved as a value."""
+    """Return an error for each secret placeholder whose real value is unknown, so that the placeholder is not saved."""
     before = {pair.get("id") for pair in descendants(copy.base) if pair.get("value") == MASK}
     reports = []
     for element in copy.objects():

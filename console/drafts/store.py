@@ -23,9 +23,10 @@ KEPT_S = 30 * 86400
 
 
 class Drafts:
-    """The in-memory store of drafts. After a restart, browsers can restore drafts from their own backups.
+    """The in-memory store of configuration drafts.
 
-    Only the page thread adds or discards drafts. Other threads may look them up.
+    After a restart, browsers can restore drafts from their own backups. Only the page rendering thread adds or discards
+    drafts. Other threads may look them up.
     """
 
     def __init__(self) -> None:
@@ -58,7 +59,7 @@ class Drafts:
         return next((each for each in self.for_user(user) if form and form in each.sent), None)
 
     def keep(self, draft: Draft) -> None:
-        """Add a draft. Raise Failure if its user has reached the limit."""
+        """Store a new draft. Raise Failure if its user already has the maximum number of drafts."""
         there = self.for_user(draft.user)
         if len(there) >= OF_EACH_MAX:
             done = next((each for each in reversed(there) if each.is_applied), None)
@@ -80,7 +81,10 @@ class Drafts:
         return found if found is not None and found.user == user else None
 
     def restore(self, name: str, user: str) -> None:
-        """Restore a discarded draft. Raise Failure if it is gone or the user has reached the limit."""
+        """Restore a discarded draft.
+
+        Raise Failure if it is gone or the user already has the maximum number of drafts.
+        """
         draft = self.discarded(name, user)
         if draft is None:
             raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists")
@@ -104,7 +108,7 @@ class Drafts:
 
 
 def apply_request(draft: Draft) -> Order:
-    """Return the request that applies the current stage of a draft."""
+    """Return the action request that applies a draft, in its current state, to the cluster."""
     return Order(APPLY, f"{draft.name}.{draft.stage.number}")
 
 
@@ -115,7 +119,7 @@ def title_of(stage: DraftStage) -> str:
 
 
 def apply(stage: DraftStage, backend: Backend) -> None:
-    """Commit a stage atomically on top of the current configuration. On Failure, nothing is written."""
+    """Commit a draft's changes atomically on top of the current configuration. On Failure, nothing is written."""
     copy = copy_of(stage)
     if masked := masks_left(copy):
         raise Failure(exit_codes.DATA_ERROR, masked[0].text)

@@ -82,7 +82,10 @@ def with_members(elements: Iterable[Element]) -> list[Element]:
 
 
 def _unmasked(thing: ConfigurationObject, copy: WorkingCopy) -> ConfigurationObject:
-    """Restore the secrets in a raw XML object. Other objects are unmasked when they are stored."""
+    """Replace secret placeholders with the real values in an object that was entered as raw XML.
+
+    For other objects, this happens when they are stored.
+    """
     return _element(thing.text, copy) if isinstance(thing, RawXml) else thing
 
 

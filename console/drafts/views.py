@@ -111,7 +111,10 @@ def _differences(
 
 
 def _masked_lines(copy: WorkingCopy, elements: list[Element]) -> list[str]:
-    """Return each line joined with its masked form, so that a diff compares the real values."""
+    """Return objects as lines of crm syntax, each holding both the real text and the text with secrets masked.
+
+    A diff can then compare the real values but display only the masked ones.
+    """
     real, shown = (
         [line.removesuffix(" \\") for line in text_of(copy, elements, obscure=names).splitlines()]
         for names in ((), PATTERNS)
@@ -136,7 +139,7 @@ def _contradiction(clash: MergeConflict, view: DraftedConfiguration) -> Contradi
 
 
 def _decisive(lines: list[str]) -> Iterator[str]:
-    """Yield the changed lines of a diff, preceded by the first line of their object."""
+    """Yield only the changed lines of a configuration diff. Each changed object's first line is included as context."""
     head = ""
     for line in lines:
         if not line[1:2].isspace():

@@ -51,7 +51,9 @@ def documents_of(archive: NodeArchive, name: str, memory: FileCache) -> Document
 
 
 def masked_for_peers(found: Documents) -> Documents:
-    """Mask the secrets in both configurations before they are sent to another console."""
+    """Mask the secrets in a configuration version and its predecessor, before they are sent to another node's
+    console.
+    """
     if found.masked:
         return found
     hidden = changed_secrets(found.before.encode(), found.after.encode()) if found.before else []
@@ -62,7 +64,10 @@ def masked_for_peers(found: Documents) -> Documents:
 
 
 def changes_in(found: Documents, current: bytes, later: Sequence[Version], missing: Sequence[Missing]) -> Changes:
-    """Return a version's diff and undo options. `current` is the active configuration, or empty if it is read-only."""
+    """Return what an archived configuration version changed, and the available undo and rollback actions.
+
+    `current` is the active configuration, or empty if the configuration cannot be changed.
+    """
     version = found.version
     lines = _lines(found.before.encode(), found.after.encode()) if found.before else []
     in_the_way = clashes(found, current, later) if current else []
@@ -78,9 +83,9 @@ def changes_in(found: Documents, current: bytes, later: Sequence[Version], missi
 
 
 def compared(told: Changes, found: Documents, other: str, document: bytes, *, masked: bool) -> Changes:
-    """Replace the diff in `told` with a comparison against `document`.
+    """Return `told` with a diff from the archived version to `document`, instead of the diff from its predecessor.
 
-    `masked` says whether that document's secrets are masked.
+    `masked` says whether the secrets in `document` are masked.
     """
     before, after = found.after.encode(), document
     if found.masked or masked:  # Mask both sides, so that masking is not shown as a change.

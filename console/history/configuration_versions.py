@@ -159,9 +159,9 @@ def introducing_versions(deeds: Iterable[str], versions: Sequence[Version]) -> d
 
 
 def all_versions(parts: Iterable[Iterable[Version]]) -> list[Version]:
-    """Merge the versions of several nodes, newest first.
+    """Merge the lists of archived configuration versions from several nodes, newest first.
 
-    For each version, prefer the node with the closest predecessor.
+    If several nodes have a version, prefer the node whose previous archived version is closest to it.
     """
     found: dict[tuple[str, ...], Version] = {}
     for one in (one for part in parts for one in part):
@@ -181,7 +181,10 @@ def _knows_more(one: Version, other: Version) -> bool:
 
 
 def covering(versions: Iterable[Version], name: str) -> Version:
-    """Return the named version or, if it was not archived, the next one that includes its changes. Raises Failure."""
+    """Return the named configuration version.
+
+    If it was not archived, return the next archived version, which includes its changes. Raises Failure.
+    """
     known = list(versions)
     wanted = number_of(name)
     for one in reversed(known):

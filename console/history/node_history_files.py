@@ -69,7 +69,7 @@ class _Listed(Struct):
 
 
 def report_archives(source: HistorySource) -> list[NodeArchive]:
-    """Return the history files of each node in a report. Raises Failure."""
+    """Return the history files of each node in a `crm report` archive. Raises Failure."""
     return [_of_report(node) for node in source.nodes]
 
 
@@ -98,7 +98,7 @@ def _of_report(node: NodeLogs) -> NodeArchive:
 
 
 def _dated(file: StoredFile) -> StoredFile:
-    """Date a scheduler input by its content, because copying a report can change file times."""
+    """Set a scheduler input file's timestamp from its content. File times can change when a `crm report` is copied."""
     try:
         at = execution_time(read_document(file, HEAD_BYTES))
     except Failure:
@@ -124,8 +124,9 @@ async def _listed(read: Read, kind: str) -> list[StoredFile]:
 
 
 def _opener(read: Read, kind: str, name: str) -> Callable[[], IO[bytes]]:
-    """Return a function that opens a file from a worker thread, using the current event loop to reach the privileged
-    process.
+    """Return a function with which a worker thread can open a root-only history file.
+
+    The function sends its request to the console's privileged process through the current event loop.
     """
     loop = asyncio.get_running_loop()
 

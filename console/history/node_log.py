@@ -15,7 +15,7 @@ from manage.history.newest_log_entries import WINDOW_BYTES, Window, read_window
 def read_entries(
     archive: NodeArchive, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
 ) -> tuple[Window, list[Missing]]:
-    """Return a node's log entries in time order, and any missing data.
+    """Return a node's log entries in time order, and a description of any data that is unavailable.
 
     Raise Failure if the cluster log is unreadable.
     """

@@ -54,7 +54,7 @@ def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b
 def _documents(
     directory: str, files: Sequence[StoredFile], since: float, until: float
 ) -> Iterator[tuple[str, bytes, float]]:
-    """Yield the masked CIB files in a time range, newest first, up to the size limit."""
+    """Yield the CIB files in a time range with their secrets masked, newest first, up to the size limit."""
     size, masking = 0, Masking()
     for file in files:
         if not since <= file.changed_at <= until:
@@ -70,7 +70,7 @@ def _documents(
 
 
 def combine_report(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
-    """Combine all nodes' parts into one archive with the top-level directory `name`. Raises Failure."""
+    """Combine the diagnostic archives of all nodes into one, with the top-level directory `name`. Raises Failure."""
     lacking = [*missing, *(one for part in parts for one in part.missing)]
     told = "".join(f"{one.node}: {one.why}\n" for one in lacking)
     notes = [(f"{name}/{MISSING}", told.encode(), at)] if told else []
@@ -78,7 +78,7 @@ def combine_report(parts: Sequence[ReportPart], missing: Iterable[Missing], name
 
 
 def _files(part: ReportPart) -> Iterator[tuple[str, bytes, float]]:
-    """Yield the files in a node's part, ignoring any outside that node's directory."""
+    """Yield the files in one node's diagnostic archive, ignoring any outside that node's directory."""
     try:
         with tarfile.open(fileobj=io.BytesIO(part.content)) as archive:
             for member in archive:

@@ -41,7 +41,7 @@ class Documents(Struct, frozen=True):
 
 
 class InTheWay(Struct, frozen=True):
-    """An object that was modified again later, which prevents undoing an earlier change alone."""
+    """A configuration object that blocks the undo of a change, because a later change modified it again."""
 
     object: str
     by: list[Version]

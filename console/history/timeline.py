@@ -133,7 +133,7 @@ def merge_timelines(parts: Sequence[Story], wanted: TimelineFilter, missing: Ite
 
 
 def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happening]:
-    """Merge archived versions into the logged changes.
+    """Add details from archived CIB versions to the configuration changes found in the log.
 
     Archives show what changed, but often only the log names the user.
     """

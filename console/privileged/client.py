@@ -47,7 +47,10 @@ class PrivilegedClient:
     """Sends concurrent requests to the privileged process over one socket and matches the replies."""
 
     def __init__(self, channel: socket.socket) -> None:
-        """Start reading replies. This requires a running event loop."""
+        """Create a client on the socket to the privileged process, and start reading replies.
+
+        This requires a running event loop.
+        """
         channel.setblocking(False)
         self._channel = channel
         self._last = 0
@@ -163,7 +166,7 @@ def _about_session(told: ReplyWithDescriptor) -> LoggedIn | Refused:
 
 
 def _handed(told: ReplyWithDescriptor) -> int | Refused:
-    """Return the descriptor that came with a reply, or the refusal."""
+    """Return the file descriptor in a reply from the privileged process, or the reply itself if it is a refusal."""
     answer, descriptor = told
     if isinstance(answer, Refused):
         return answer

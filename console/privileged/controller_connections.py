@@ -35,7 +35,10 @@ NAME_KEPT_S, NAME_WAIT_S = 10.0, 1.0
 
 
 class Connections:
-    """Tracks the sockets passed to the web process. Shutting one down here also disconnects the web process."""
+    """Tracks the controller connections that the privileged process has passed to the web process.
+
+    Both processes share each socket, so shutting it down here also disconnects the web process.
+    """
 
     def __init__(self, controller: Path) -> None:
         self._controller = controller

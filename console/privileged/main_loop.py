@@ -142,7 +142,10 @@ class PrivilegedProcess:
                 await process.wait()
 
     async def _start(self, handed: InheritedDescriptors) -> asyncio.subprocess.Process:
-        """Start the web process with only these descriptors. It drops privileges before reading any network input."""
+        """Start the web process, which inherits only the file descriptors in `handed`.
+
+        It drops privileges before reading any network input.
+        """
         command, environment = module_command(entry_points.CONSOLE_WEB_SERVER)
         return await asyncio.create_subprocess_exec(
             *command, *(msgspec.json.encode(each).decode() for each in (handed, self._serving)),

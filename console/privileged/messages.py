@@ -56,7 +56,7 @@ class Check(msgspec.Struct, frozen=True, tag=True):
 
 
 class LogOut(msgspec.Struct, frozen=True, tag=True):
-    """A request to end a session. The reply is always Refused, because the session is then invalid."""
+    """A request to log out. The reply is Refused even on success, because the session is no longer valid."""
 
     id: int
     token: str

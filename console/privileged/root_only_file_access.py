@@ -53,11 +53,11 @@ class RootFiles:
         """The time and content of the last journal read."""
 
     def open(self, kind: str, name: str) -> int:
-        """Return a read-only descriptor. Raises NoSuchFile.
+        """Open a file that only root can read, and return a read-only descriptor. Raises NoSuchFile.
 
-        The kinds `log`, `input` and `archive` open the named file, and `console` opens the journal. `list` returns a
-        JSON array of `ListedFile` for the kind in `name`, newest first. `clusters` returns a JSON array of
-        `OtherCluster`.
+        `kind` selects the content. `log`, `input` and `archive` open the log, scheduler input or archived CIB called
+        `name`. `console` opens the console's systemd journal. `list` returns a JSON array of `ListedFile` for the kind
+        given in `name`, newest first. `clusters` returns a JSON array of `OtherCluster`.
         """
         if kind == LIST:
             return in_memory(msgspec.json.encode(sorted(self._all(name), key=lambda each: -each.changed_at)))
@@ -77,7 +77,10 @@ class RootFiles:
         return descriptor
 
     def _journal(self) -> int:
-        """Return a descriptor for the journal, which is cached briefly to limit journalctl runs. Raises NoSuchFile."""
+        """Return a file descriptor for the console's systemd journal entries.
+
+        They are cached briefly to limit journalctl runs. Raises NoSuchFile.
+        """
         read_at, said = self._said
         if time.monotonic() - read_at > JOURNAL_HOLDS_S:
             try:

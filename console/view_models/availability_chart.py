@@ -46,7 +46,10 @@ class AvailabilityChart(Struct, frozen=True):
 
 
 def availability_chart(found: Incidents, since_ms: int, text: str = "") -> AvailabilityChart:
-    """Return the chart from `since_ms` to the end of `found`, for the services whose name contains `text`."""
+    """Return the downtime chart for the services whose name contains `text`.
+
+    It runs from `since_ms` to the end of the period that `found` covers.
+    """
     totals = [each for each in availability(found, ()) if text.lower() in each.service.lower()]
     totals.sort(key=lambda each: -each.away_at_most_s)
     by_service: dict[str, list[Incident]] = defaultdict(list)

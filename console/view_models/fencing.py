@@ -56,7 +56,7 @@ class Lost(Struct, frozen=True):
 
     @property
     def counted_attempts(self) -> list[tuple[Attempt, int]]:
-        """Return the attempts with repeated failures merged; see `_counted`."""
+        """Return this node's fencing attempts, with consecutive identical failures merged and counted."""
         return _counted(self.attempts)
 
 
@@ -96,13 +96,19 @@ class Fencing(Struct, frozen=True):
 
     @property
     def earlier(self) -> list[tuple[Attempt, int]]:
-        """Return the history without the attempts that are listed under a lost node; see `_counted`."""
+        """Return the fencing history, except for the attempts already shown under an unclean node.
+
+        Consecutive identical failures are merged and counted.
+        """
         listed = {attempt for node in self.lost for attempt in node.attempts}
         return _counted(attempt for attempt in self.history if attempt not in listed)
 
 
 def _counted(attempts: Iterable[Attempt]) -> list[tuple[Attempt, int]]:
-    """Merge consecutive identical failures for a node into the newest one, and return each attempt with its count."""
+    """Return fencing attempts with a repeat count for each.
+
+    Consecutive identical failures for a node are represented by the newest one.
+    """
     groups: list[list[Attempt]] = []
     latest: dict[str, list[Attempt]] = {}
     for attempt in attempts:

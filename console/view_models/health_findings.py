@@ -24,7 +24,7 @@ _WAYS_MAX = 3
 
 
 class Trouble(Struct, frozen=True):
-    """One health finding. `level` is wrong (critical), risk (warning), ? (not checked) or well (OK)."""
+    """One health finding. `level` is "wrong" (critical), "risk" (warning), "?" (not checked) or "well" (OK)."""
 
     level: str
     text: str

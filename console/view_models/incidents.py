@@ -63,7 +63,10 @@ class IncidentView(Struct, frozen=True):
 
     @property
     def timeline(self) -> list[tuple[float, str, int]]:
-        """Return `steps` merged with the ends of outages. Recoveries in the same second and place share an entry."""
+        """Return the incident's events in time order, including the end of each service's outage.
+
+        Services that recovered in the same second on the same nodes share one entry.
+        """
         recoveries: dict[tuple[int, tuple[str, ...]], list[tuple[float, str]]] = {}
         for each in self.away:
             if each.ended:

@@ -16,7 +16,7 @@ BEGIN, MOVING, EMPTY, AWAY, LOST = "begin", "moving", "empty", "away", "lost"
 
 
 class Patching(Struct, frozen=True):
-    """The patching progress of one node."""
+    """The progress of one node through the software update procedure: standby, update and return to service."""
 
     node: str
     state: str

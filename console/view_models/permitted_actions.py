@@ -25,14 +25,18 @@ _WRITTEN = {
 
 
 class AclSnapshot(Snapshot):
-    """A snapshot as presented to a user to whom ACLs apply."""
+    """A snapshot of the cluster's state as presented to a user whom ACLs restrict."""
 
     # A slot keeps the user out of `__dict__`, which is shared with the original snapshot.
     __slots__ = ("subject",)
     subject: Subject
 
     def may_fence(self, node: str) -> bool:
-        """Evaluate the ACLs locally if the whole CIB is visible, since the controller then sends no permissions."""
+        """Return whether the user's ACLs allow fencing a node.
+
+        If the user can read the whole CIB, the ACLs are evaluated here, because the controller sends no permission
+        summary for such users.
+        """
         if self.is_whole:
             return may_change_status(self.reading.document, self.subject, node)
         return super().may_fence(node)
@@ -56,6 +60,6 @@ def offers(snapshot: Snapshot, order: Order) -> bool:
 
 
 def why_not_configured(snapshot: Snapshot) -> str:
-    """Return the reason why the viewer cannot apply drafts, or "" if none is known."""
+    """Return the reason why the user cannot change the configuration, or "" if no reason is known."""
     is_operated = isinstance(snapshot, OperatorSnapshot)
     return snapshot.read_only or ("your operator role does not allow configuration changes" * is_operated)

@@ -29,7 +29,7 @@ EdgeKind = Literal["order", "colocation", "anti-colocation", "set"]
 
 
 class GraphBox(Struct):
-    """A resource, or another object such as a tag or a constraint with resource sets."""
+    """A box in the constraint diagram. It represents a resource, a tag or a constraint with resource sets."""
 
     name: str
     kind: str
@@ -42,7 +42,11 @@ class GraphBox(Struct):
 
 
 class GraphEdge(Struct, frozen=True):
-    """A link from the earlier to the later resource of an order, or from a dependent resource to its primary."""
+    """An arrow in the constraint diagram.
+
+    For an order constraint, it points from the earlier to the later resource. For a colocation, it points from the
+    dependent resource to its primary.
+    """
 
     constraint: str
     kind: EdgeKind
@@ -51,7 +55,10 @@ class GraphEdge(Struct, frozen=True):
 
 
 class GraphComponent(Struct, frozen=True):
-    """Boxes that constraints or group membership connect, in start order where there is one."""
+    """A connected part of the constraint diagram: boxes linked by constraints or group membership.
+
+    They are listed in start order, if one is defined.
+    """
 
     boxes: list[GraphBox]
     edges: list[GraphEdge]
@@ -61,14 +68,17 @@ class GraphComponent(Struct, frozen=True):
 
 
 class ResourceGraph(Struct, frozen=True):
-    """The components to draw. `omitted` counts the matching components that exceed the size limit."""
+    """The constraint diagram, as a list of connected parts. `omitted` counts the parts left out to limit its size."""
 
     components: list[GraphComponent]
     omitted: int
 
 
 def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
-    """Return the components in which a name contains `text`, each explored outwards from the match."""
+    """Build the constraint diagram for the resources whose name contains `text`, and everything connected to them.
+
+    If a connected part is too large, the resources nearest to the match are kept.
+    """
     boxes, edges = _read_graph(snapshot)
     neighbours: dict[str, list[str]] = defaultdict(list)
     for one, other in (*((box.name, box.top) for box in boxes.values()), *((e.source, e.target) for e in edges)):
@@ -114,7 +124,10 @@ def _component(
 
 
 def _in_start_order(boxes: list[GraphBox], edges: list[GraphEdge]) -> list[GraphBox]:
-    """Sort boxes by their order constraints, keeping groups together. A loop leaves the configuration order."""
+    """Sort the diagram's boxes into start order, keeping groups together.
+
+    If the order constraints form a loop, keep the order of the configuration.
+    """
     tops = {box.name: box.top for box in boxes}
     sorter: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(tops.values(), ()))
     for edge in edges:
@@ -155,7 +168,11 @@ def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge
 
 
 def _edges(constraint: Element, names: list[str]) -> Iterator[GraphEdge]:
-    """Yield arrows for a pair or a simple sequence. Link other resource sets to a box for the constraint."""
+    """Yield the diagram's arrows for one order or colocation constraint.
+
+    A pair of resources or a simple sequence is linked directly. With other resource sets, each resource is linked to a
+    box that represents the constraint.
+    """
     identifier, sets = constraint.get("id", ""), constraint.findall("resource_set")
     if constraint.tag == "rsc_order" and all(map(_is_sequence, (constraint, *sets))):
         yield from (GraphEdge(identifier, "order", *pair) for pair in pairwise(names))

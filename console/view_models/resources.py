@@ -191,7 +191,7 @@ def _failures(counts: Iterable[FailureCount]) -> Iterator[Failures]:
 
 
 def _state(view: ResourceView) -> tuple[str, str]:
-    """Return a resource's state label and display level."""
+    """Return a resource's state label and the severity with which it is displayed."""
     if view.not_run:
         return "Not run", RISK
     if view.kind != "group" and all(each.is_hidden for each in view.primitives()) and any(view.primitives()):
@@ -216,7 +216,7 @@ def _state(view: ResourceView) -> tuple[str, str]:
 
 
 def _state_of_members(view: ResourceView) -> tuple[str, str]:
-    """Return the state and level of a group, which is started only if all members are."""
+    """Return a group's state label and severity. A group counts as started only if all its members are."""
     active = [child for child in view.children if child.is_active(everything=True)]
     if len(active) == len(view.children):
         return _first_of_the_worst(view.children)
@@ -224,7 +224,7 @@ def _state_of_members(view: ResourceView) -> tuple[str, str]:
 
 
 def _state_of_instances(view: ResourceView) -> tuple[str, str]:
-    """Return the state and level of a clone or bundle.
+    """Return the state label and severity of a clone or bundle.
 
     It is started if as many instances run as the eligible nodes allow.
     """
@@ -240,7 +240,7 @@ def _state_of_instances(view: ResourceView) -> tuple[str, str]:
 
 
 def _first_of_the_worst(views: list[ResourceView]) -> tuple[str, str]:
-    """Return the state and level of the child in the worst condition."""
+    """Return the state label and severity of the child resource that is in the worst condition."""
     level = _worst(views)
     return ("Started" if level == WELL else next(state for state in map(_state, views) if state[1] == level)[0]), level
 

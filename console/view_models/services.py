@@ -29,7 +29,7 @@ _NODES_MAX = 2
 
 
 class Chip(Struct, frozen=True):
-    """The badge of one service."""
+    """The small status badge that the console shows for one service."""
 
     name: str
     level: str

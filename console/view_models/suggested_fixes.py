@@ -15,7 +15,10 @@ _EXPLAINING = ("crm explain", "crm_simulate --explain", "crm resource failures")
 
 
 class Way(Struct, frozen=True):
-    """One piece of advice. `before` is the instruction, and `after` names the nodes on which to run the command."""
+    """A suggested fix for display.
+
+    `before` is the instruction that precedes the shell command, and `after` names the nodes on which to run it.
+    """
 
     before: str = ""
     command: str = ""
@@ -34,7 +37,7 @@ class Way(Struct, frozen=True):
 
 
 def remedy_view(snapshot: Snapshot, remedy: Remedy) -> Way:
-    """Convert a remedy for display, with an action if the viewer can run it from the console."""
+    """Convert a suggested fix for display, with a button if the user can apply the fix from the console."""
     if remedy.action in _EXPLAINING and remedy.arguments:
         return Way(resource=remedy.arguments[0])
     order = None if remedy.on else action_for_remedy(remedy)

@@ -167,7 +167,10 @@ def members() -> list[str]:
 
 
 def access_screen(snapshot: Snapshot, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
-    """Build the Access page for the users whom the viewer may see. `groups` must cover all of them."""
+    """Build the Access page, listing the users whom the requester may see.
+
+    `groups` must hold the Unix groups of each.
+    """
     document = snapshot.reading.document
     named = {person.name: _authentication_methods(person) for person in register.people}
     if register.whole:

@@ -133,7 +133,10 @@ class AccessRoutes:
 
 
 def _account(request: Request) -> AccountOperations:
-    """Return the session's account operations. Raise HTTPException if this console has no user accounts."""
+    """Return the object through which this request can list and revoke sessions and API tokens.
+
+    Raise HTTPException if this console has no user accounts.
+    """
     account = context_of(request).account
     if account is None:
         raise HTTPException(404, "This console has no user accounts. Manage access in the console of a cluster node")

@@ -33,7 +33,10 @@ FRESH_LOGIN_S = 600
 
 
 class NotConfirmed(Exception):
-    """Raised when a dangerous action lacks the typed name (`name`) or a recent login (`login`)."""
+    """Raised when a dangerous action is not properly confirmed.
+
+    The reason is `name` if the user did not type the required name, or `login` if the user must log in again.
+    """
 
     def __init__(self, agreement: Confirmation, why: str) -> None:
         super().__init__(why)
@@ -95,7 +98,7 @@ class ConfirmationFlow:
     async def _recheck(
         self, visitor: RequestContext, agreement: Confirmation, within_s: float
     ) -> ConfirmedAction | Shown:
-        """Check that an action still interrupts only what was confirmed.
+        """Check that an action would still interrupt only the resources that the user agreed to.
 
         If the check is too slow, require a new confirmation.
         """

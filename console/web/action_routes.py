@@ -114,7 +114,10 @@ class ActionRoutes:
         return self._page(request, snapshot, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
 
     def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
-        """Show the page that allows skipping a slow preview. It does not use the page thread, which may be busy."""
+        """Show the page that lets the user skip a slow preview.
+
+        It bypasses the page rendering thread, which may be busy.
+        """
         shown = self._order_queue.skip_preview(order, visitor.user)
         return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))
 
@@ -265,9 +268,10 @@ class FencingRoutes:
         return Response(found, media_type="application/json")
 
     def _power_off_confirmation(self, lost: Lost, visitor: RequestContext) -> Shown | None:
-        """Return the token for confirming a node as powered off, if the user may do so.
+        """Return the form token with which the user can confirm that a lost node is powered off, or None if not
+        permitted.
 
-        The page already shows the effects.
+        No preview is computed, because the Fencing page already shows the consequences.
         """
         order = Order("node.confirm-off", lost.name)
         if all(choice.order != order for choice in lost.choices):

@@ -277,7 +277,10 @@ class DraftRoutes:
     def __init__(
         self, engine: PageThread, head: Head, drafts: Drafts | None = None, order_queue: ActionQueue | None = None
     ) -> None:
-        """Create the routes. A given `order_queue` must have the action that applies `drafts` registered."""
+        """Create the routes for configuration editing.
+
+        If `order_queue` is given, the action that applies a draft from `drafts` must already be registered in it.
+        """
         drafts = drafts or Drafts()
         room = DraftContext(engine, head, drafts, order_queue or ActionQueue({APPLY: drafts.kind}))
         self._parts = (EditorRoutes(room), DraftPages(room), WizardPages(room), Configuration(room), DraftApi(room))

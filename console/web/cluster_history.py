@@ -35,7 +35,7 @@ SILENT_S = 20.0
 
 
 class HistoryScope(Struct, frozen=True):
-    """The nodes or report from which history is available for a request."""
+    """The source of cluster history for a request: either the live nodes or a `crm report` archive."""
 
     node: str
     """The local node. Empty for a report."""
@@ -49,7 +49,10 @@ class HistoryScope(Struct, frozen=True):
 
 
 def history_scope(visitor: RequestContext) -> HistoryScope:
-    """Return the history sources for a request. Call this in the page thread. Raises Failure."""
+    """Return the nodes or the `crm report` archive from which a request reads history.
+
+    Call this in the page rendering thread. Raises Failure.
+    """
     try:
         snapshot = visitor.watcher.overview()
         glance = snapshot.brief_status
@@ -68,7 +71,7 @@ def history_scope(visitor: RequestContext) -> HistoryScope:
 
 
 class NodeParts(Struct, Generic[Part], frozen=True):
-    """The results from all nodes that responded, and the nodes that did not."""
+    """The result of a history query: the answer of each node that responded, and a list of the nodes that did not."""
 
     parts: list[Part]
     missing: list[Missing]
@@ -89,7 +92,10 @@ class ClusterHistory:
         self._end = 0.0
 
     async def local_archives(self, request: Request, place: HistoryScope) -> list[NodeArchive]:
-        """Return the locally readable archives. Raise Failure if there are none or permission is denied."""
+        """Return the history files that this console can read without asking another node.
+
+        Raise Failure if there are none or permission is denied.
+        """
         read = context_of(request).read
         if place.source is not None:
             return await self.reader.run(partial(self._in_report, place.source))
@@ -99,14 +105,16 @@ class ClusterHistory:
         return [await own_archive(place.node, read)]
 
     async def with_report_end(self, place: HistoryScope) -> HistoryScope:
-        """Extend a report's end time to its last log entry, which can be later than its last CIB."""
+        """Extend the time range of a `crm report` archive to its last log entry, which can be later than its
+        last CIB.
+        """
         if place.source is None:
             return place
         await self.reader.run(partial(self._in_report, place.source))
         return replace(place, now=max(place.now, self._end))
 
     def _in_report(self, source: HistorySource) -> list[NodeArchive]:
-        """Return the archives of a report, loading them only once."""
+        """Return each node's history files from a `crm report` archive, loading them only once."""
         if self._report is None or self._report[0] is not source:
             shelves = report_archives(source)
             self._report, self._end = (source, shelves), end_of(shelves) + 1
@@ -115,9 +123,10 @@ class ClusterHistory:
     async def ask(
         self, request: Request, place: HistoryScope, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
     ) -> NodeParts[Part]:
-        """Query all nodes.
+        """Run a history query on all nodes.
 
-        Call `own` for local archives, and fetch `path` as type `kind` from other consoles. Raises Failure.
+        Local history files are passed to `own`. For other nodes, the API path `path` is fetched from their consoles and
+        decoded as `kind`. Raises Failure.
         """
         shelves = await self.local_archives(request, place)
         others = [name for name in place.nodes if name not in [archive.node for archive in shelves]]
@@ -193,7 +202,7 @@ def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:
 
 
 def path_here(path: str, **given: object) -> str:
-    """Return the API path that requests another console's local data."""
+    """Return the API path that asks another node's console for only that node's history."""
     asked = {name: value for name, value in given.items() if value not in ("", None)}
     return f"{API}v1/{path}?{urlencode({**asked, HERE: 1})}"
 
@@ -210,12 +219,15 @@ KEPT_MAX = 16
 
 
 class AnswerCache:
-    """Caches each result for a time proportional to its cost. It is not thread-safe."""
+    """Caches query results. The longer a result took to compute, the longer it is kept. It is not thread-safe."""
 
     def __init__(
         self, clock: Callable[[], float] = time.monotonic, busy: Callable[[], float] = time.thread_time
     ) -> None:
-        """Create the cache. `busy` returns the CPU time of the current thread."""
+        """Create an empty result cache.
+
+        `busy` returns the thread's CPU time, which measures the cost of each result.
+        """
         self._clock, self._busy = clock, busy
         self._known: dict[Hashable, tuple[float, object]] = {}
 

@@ -63,7 +63,10 @@ class ActionConnection(FramedSocket):
 
 
 class Subscriptions:
-    """Shares one subscription between all browsers of a user. Users who are exempt from ACLs share a single one."""
+    """Manages the console's subscriptions to cluster updates.
+
+    All browsers of one user share a subscription, and so do all users who are exempt from ACLs.
+    """
 
     def __init__(self, node: str, privileged: PrivilegedClient, engine: PageThread, peers: Peers) -> None:
         self.node, self._privileged, self._engine = node, privileged, engine
@@ -140,7 +143,10 @@ SESSIONS_MAX = 20
 
 
 class SubscriberSessions:
-    """The sessions that share a subscription. The connection uses the most recent session that is still valid."""
+    """The login sessions that share one subscription to cluster updates.
+
+    The controller connection is opened with the most recent session that is still valid.
+    """
 
     def __init__(self, privileged: PrivilegedClient) -> None:
         self._privileged = privileged
@@ -159,7 +165,10 @@ class SubscriberSessions:
         self._somebody.set()
 
     async def connect(self) -> socket.socket:
-        """Connect with the most recent valid session, waiting until there is one. Raises Failure."""
+        """Connect to the controller as the most recent valid login session, waiting until there is one.
+
+        Raises Failure.
+        """
         self._connected = ""
         while True:
             while self._sessions:

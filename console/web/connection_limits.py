@@ -43,7 +43,7 @@ class ConnectionLimits:
 
 
 class Caller:
-    """One connection's share of the limits. Its methods are idempotent."""
+    """Tracks how one client connection counts towards the connection limits. Its methods are idempotent."""
 
     def __init__(self, callers: ConnectionLimits, address: str) -> None:
         self._callers, self._address = callers, address
@@ -56,7 +56,7 @@ class Caller:
             self._is_stranger = False
 
     def release(self) -> None:
-        """Release the connection's share after it has closed."""
+        """Stop counting this connection towards the connection limits, after it has closed."""
         self.mark_authenticated()
         if self._is_here:
             self._callers.release()

@@ -47,7 +47,10 @@ class Resolution(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Commit(msgspec.Struct, forbid_unknown_fields=True):
-    """A request to apply a draft, with the `expect` token from its preview."""
+    """A request to apply a configuration draft.
+
+    `expect` is the confirmation token that the draft's preview returned.
+    """
 
     expect: str
     confirm: str = ""

@@ -157,7 +157,7 @@ def _subject(given: dict[str, str]) -> EditTarget:
 
 
 def _asked(subject: EditTarget) -> dict[str, str]:
-    """Return the query parameters that reopen the same edit target."""
+    """Return the URL query parameters that reopen the editor on the same configuration object."""
     return {name: value for name, value in msgspec.structs.asdict(subject).items() if value}
 
 

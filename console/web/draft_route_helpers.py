@@ -65,7 +65,7 @@ class DraftContext:
         return Route(address, answer, methods=methods or ["GET"])
 
     async def run(self, request: Request, work: Callable[[Snapshot], Result]) -> Result:
-        """Call `work` with the user's snapshot in the page thread."""
+        """Call `work` in the page rendering thread, passing it the cluster state that the user may see."""
         watcher = context_of(request).watcher
         return await self.engine.run(lambda: work(watcher.snapshot()))
 

@@ -89,9 +89,9 @@ class DrillRoutes:
         return Response(msgspec.json.encode(self._last), media_type="application/json")
 
     async def _renew(self, visitor: RequestContext, within_s: float, *, rests: bool) -> bool:
-        """Refresh the forecast if needed, and return whether it is current.
+        """Rerun the simulated failure drill if its cached result is outdated.
 
-        Raise Failure if the user may not see it.
+        Return whether the result is now current. Raise Failure if the user may not see it.
         """
         state = await self._engine.run(lambda: _state_of(visitor))
         if self._making is None or self._making.done():
@@ -134,7 +134,10 @@ def _state_of(visitor: RequestContext) -> object:
 
 
 async def _gathered(feed: ClusterFeed) -> tuple[Evidence, Drilled | None]:
-    """Collect recorded starts, fence tests and the last nightly drill from the members that respond."""
+    """Collect the failure drill's inputs from the members that respond.
+
+    These are resource start timings, fence device test results and the result of the last nightly drill.
+    """
     turns, status = asyncio.Semaphore(PARALLEL_NODES_MAX), feed.contact.messaging
     starts: list[Starts] = []
     checks: list[FencingChecked] = []

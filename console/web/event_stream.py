@@ -52,7 +52,10 @@ async def stream(request: Request) -> StreamingResponse:
 
 
 async def events_of(sight: UserFeed, last: str, holds: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
-    """Yield the events after the state ID `last`, for as long as `holds` reports a valid session."""
+    """Yield server-sent events for the cluster changes since the state with ID `last`.
+
+    Stop when the callback `holds` reports that the login session is no longer valid.
+    """
     sight.streams += 1
     news, told = sight.follower.news, sight.follower.news.count
     state = asyncio.create_task(sight.state())

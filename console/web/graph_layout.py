@@ -18,7 +18,7 @@ NOTES_MAX = 3
 
 
 class PlacedBox(Struct, frozen=True):
-    """A box with its vertical position and the notes that fit into it."""
+    """A box of the constraint diagram, with its vertical position and the lines of text that fit into it."""
 
     box: GraphBox
     y: int
@@ -27,7 +27,7 @@ class PlacedBox(Struct, frozen=True):
 
 
 class GraphLayout(Struct, frozen=True):
-    """The boxes of a component, and each edge with its SVG path."""
+    """The layout of one connected part of the constraint diagram: its boxes, and an SVG path for each arrow."""
 
     boxes: list[PlacedBox]
     paths: list[tuple[GraphEdge, str]]
@@ -37,7 +37,10 @@ class GraphLayout(Struct, frozen=True):
 
 
 def lay_out(component: GraphComponent) -> GraphLayout:
-    """Stack the boxes, with no gaps inside a group, and route each edge as an arc beside them."""
+    """Lay out one connected part of the constraint diagram.
+
+    The boxes are stacked, with no gaps inside a resource group, and each arrow is drawn as an arc beside them.
+    """
     placed, y, top = dict[str, PlacedBox](), 0, ""
     for box in component.boxes:
         y += 0 if box.top == top else GAP

@@ -75,7 +75,7 @@ class HistoryQueries:
         """The newest version number and the cached list of this node's configuration versions."""
 
     async def place(self, request: Request) -> HistoryScope:
-        """Return the nodes or report from which history is available."""
+        """Return the source of the cluster history: the live nodes or a `crm report` archive."""
         visitor = context_of(request)
         return await self._everywhere.with_report_end(await self._engine.run(lambda: history_scope(visitor)))
 
@@ -108,7 +108,10 @@ class HistoryQueries:
         return all_lines(found.parts, since, found.missing)
 
     async def report(self, request: Request) -> ReportDownload | ReportPart:
-        """Build a report in the format of `crm report`. Another console receives only this node's part."""
+        """Build a diagnostic archive in the format of `crm report`.
+
+        If the request comes from another node's console, include only this node's files.
+        """
         place = await self.place(request)
         since, until = requested_range(request, place)
         current = b"" if place.source is not None else await self._engine.run(lambda: _document(request))
@@ -159,8 +162,9 @@ class HistoryQueries:
         return Versions(all_versions(part.versions for part in found.parts), missing)
 
     async def causing_versions(self, request: Request) -> dict[str, Version]:
-        """Return the configuration versions that caused current findings, if the local archive provides them
-        quickly.
+        """Return the archived configuration versions that introduced the problems that the health check now reports.
+
+        The search is abandoned if reading the local CIB archive takes too long.
         """
         visitor = context_of(request)
 
@@ -185,7 +189,7 @@ class HistoryQueries:
         return introducing_versions(deeds, self._made[1]) if self._made[0] == in_force else {}
 
     async def documents(self, request: Request) -> Documents:
-        """Return a locally archived version for another console, with secrets masked."""
+        """Return a configuration version from this node's archive, with secrets masked, for another node's console."""
         place = await self.place(request)
         return masked_for_peers(await self._documents(request, place, place.node, request.path_params["version"]))
 

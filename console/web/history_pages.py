@@ -74,7 +74,9 @@ class HistoryRoutes:
         ]
 
     async def causing_versions(self, request: Request) -> Values:
-        """Return the template values that link findings on the Status page to configuration versions."""
+        """Return the template values that link problems on the Status page to the configuration changes that caused
+        them.
+        """
         return {"makers": await self._history.causing_versions(request)}
 
     def _page(self, template: str, make: Callable[[Request], Awaitable[Values]]) -> Callable[..., Awaitable[Response]]:
@@ -194,7 +196,7 @@ def _operations(snapshot: Snapshot) -> object:
 
 
 async def _chosen(request: Request) -> Response:
-    """Redirect the explanation form to the URL of the selected resource."""
+    """Handle the form that asks why a resource was placed, by redirecting to the selected resource's explanation."""
     given, decision = request.query_params, request.path_params["decision"]
     node = given.get("node", "")
     address = f"{HISTORY}/transitions/{_part(decision)}/{_part(given.get('resource', ''))}"

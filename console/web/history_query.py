@@ -20,7 +20,7 @@ _SECONDS = re.compile(r"@?(\d{8,12}(?:\.\d+)?)")
 
 
 def requested_range(request: Request, place: HistoryScope) -> tuple[float, float]:
-    """Return the requested time range. The default is the last day, or all of a report."""
+    """Return the requested time range. The default is the last day, or the whole period of a `crm report` archive."""
     until = moment(request, "until", place)
     since = moment(request, "since", place)
     until = place.now if until is None else until
@@ -34,9 +34,9 @@ def requested_range(request: Request, place: HistoryScope) -> tuple[float, float
 
 
 def forwarded_range(request: Request, place: HistoryScope) -> dict[str, object]:
-    """Return the time range to forward to another node.
+    """Return the request's time range in the form to send to another node.
 
-    Open and relative times are preserved, so that responses can be cached.
+    Open-ended and relative times are not converted to timestamps, so that responses can be cached.
     """
     given = {name: request.query_params.get(name, "").strip() for name in ("since", "until")}
     return {name: text if _AGO.fullmatch(text) else moment(request, name, place) for name, text in given.items()}

@@ -73,7 +73,10 @@ class IncidentRoutes:
         return await self._engine.run(lambda: history_scope(context_of(request)))
 
     async def _in_range(self, request: Request) -> tuple[int, incidents.Incidents]:
-        """Return the requested start in milliseconds and the incidents. Future time must not count as available."""
+        """Return the start of the requested time range, in milliseconds, and the incidents in that range.
+
+        Any part of the range that lies in the future must not count as uptime.
+        """
         place = await self._place(request)
         since, until = (
             requested_range(request, place) if request.query_params.get("since") else (place.now - _USUAL_S, place.now)

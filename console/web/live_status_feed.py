@@ -20,7 +20,10 @@ SETTLE_S = 0.05
 
 
 class FeedState(msgspec.Struct, frozen=True):
-    """A cluster summary as JSON. `name` is its state ID, which is empty until data is available."""
+    """A cluster summary as JSON.
+
+    `name` identifies this version of the summary, and is empty until data is available.
+    """
 
     number: int = -1
     """The number of the last cluster change included."""
@@ -42,7 +45,7 @@ class UserFeed:
         self._rests_until = 0.0
 
     async def state(self, after: int = -1) -> FeedState:
-        """Wait for a change later than number `after`, then return the latest summary."""
+        """Wait until the cluster's change counter has passed `after`, then return the latest cluster summary."""
         await self.follower.until(lambda: self.follower.number != after)
         while self._state.number != self.follower.number:
             if self._making is None:

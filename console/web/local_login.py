@@ -24,7 +24,7 @@ class LocalAuthenticator:
     """Issues one-time login codes and recognises the browsers that have used them."""
 
     def __init__(self, watcher: SnapshotCache, name: str, tell: Callable[[str], None]) -> None:
-        """Issue the first code.
+        """Create the authenticator and issue its first one-time login code.
 
         `name` is the cookie name, which must be unique on the host. `tell` receives each new code.
         """

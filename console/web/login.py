@@ -80,9 +80,9 @@ class NodeAuthenticator:
         return await self._privileged.enter(word, address_of(request), looks_only=looks_only)
 
     async def _starts_read_only(self, request: Request, token: str, user: str) -> bool:
-        """Return whether a new session starts read-only.
+        """Return whether a new session starts in read-only mode.
 
-        A repeated login keeps its mode, and phones default to read-only.
+        A user who logs in again keeps the previous session's mode. Otherwise sessions on phones start read-only.
         """
         known = await self._privileged.check(token) if token else None
         return known.looks_only if isinstance(known, LoggedIn) and known.user == user else is_phone(request)
@@ -142,10 +142,10 @@ def address_of(request: Request) -> str:
 
 
 def _comes_without_tls(request: Request) -> bool:
-    """Return whether the browser would discard the `Secure` session cookie.
+    """Return whether the browser uses plain HTTP, and so would discard the `Secure` session cookie.
 
-    Browsers send Sec-Fetch-Site only where they accept that cookie. This includes localhost and TLS that terminates in
-    front of the proxy.
+    Browsers send the Sec-Fetch-Site header only on connections where they accept that cookie. These include localhost,
+    and TLS that terminates in front of the reverse proxy.
     """
     headers = request.headers
     return request.scope["scheme"] == "http" and "x-forwarded-proto" in headers and "sec-fetch-site" not in headers
@@ -193,9 +193,9 @@ def _refusal(request: Request, refused: Refused | None) -> Response:
 
 
 def _page_before(request: Request) -> str:
-    """Return the page from which a form was submitted after the session expired.
+    """Return the page to go back to after login, when a form was submitted with an expired session.
 
-    The browser restores its input there.
+    This is the form's own page, where the browser restores the user's input.
     """
     before = urlsplit(request.headers.get("referer", ""))
     if before.netloc != request.headers.get("host"):

@@ -88,7 +88,10 @@ class Clusters:
 
 
 async def _headline(cluster: OtherCluster) -> Headline:
-    """Return a cluster's summary, preferring a node that has quorum and the most members."""
+    """Return another cluster's health summary.
+
+    If several of its nodes answer, prefer one that has quorum and sees the most members.
+    """
     answers = await asyncio.gather(*(_overview(cluster, each) for each in cluster.addresses))
     told = {at: each for at, each in zip(cluster.addresses, answers, strict=True) if isinstance(each, Overview)}
     silent = [each for each in answers if isinstance(each, str)]

@@ -39,7 +39,10 @@ class Peers:
     """A client for the other consoles of this cluster, which must all use the same port."""
 
     def __init__(self, privileged: PrivilegedClient, port: int, addresses: Mapping[str, str] | None = None) -> None:
-        """Create the client. `addresses` overrides name resolution for the listed nodes."""
+        """Create a client for the consoles of the other nodes.
+
+        `addresses` overrides name resolution for the listed nodes.
+        """
         self._privileged, self._port, self._addresses = privileged, port, addresses or {}
 
     async def ask(self, node: str, path: str, cookie: str, nodes: Collection[str], order: bytes | None = None) -> bytes:
@@ -82,10 +85,10 @@ async def ask_console(
     order: bytes | None = None,
     address: str = "",
 ) -> bytes:
-    """Send one request to a console and return the response body. Raises Failure.
+    """Send one HTTPS request to another console and return the response body.
 
-    A `context` without host name checking denotes a node of this cluster, whose name is verified separately. `address`
-    overrides name resolution.
+    Raises Failure. If the TLS `context` does not check host names, the target is a node of this cluster, and its node
+    name is verified separately. `address` overrides name resolution.
     """
     (node, port), is_ours = place, not context.check_hostname
     try:

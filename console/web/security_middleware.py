@@ -143,7 +143,7 @@ KEY_MAX = 255
 
 @dataclass
 class _Answer:
-    """A stored response. `asked` is a digest of its request."""
+    """An HTTP response that is stored for replay if the request is retried. `asked` is a digest of the request."""
 
     asked: bytes
     at: float
@@ -159,7 +159,10 @@ class Idempotency:
         self._answers: dict[tuple[str, str], _Answer] = {}
 
     async def answer(self, user: str, key: str, body: bytes, application: ASGIApp, scope: Scope, send: Send) -> None:
-        """Run a request, or replay its stored response. Raises HTTPException."""
+        """Run a request, or resend the stored response if the user has already used this idempotency key.
+
+        Raises HTTPException.
+        """
         if len(key) > KEY_MAX:
             raise HTTPException(400, f"Idempotency-Key: expected at most {KEY_MAX} characters, found {len(key)}")
         self._forget()
@@ -257,7 +260,7 @@ class _Login:
 
 
 class LoginQuotas:
-    """Enforces the request, stream and preview limits of all sessions."""
+    """Limits each login session's request rate, event streams and action previews."""
 
     def __init__(self, requests_per_s: int = REQUESTS_PER_S, clock: Callable[[], float] = time.monotonic) -> None:
         self._rate, self._clock = requests_per_s, clock

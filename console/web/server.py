@@ -45,7 +45,10 @@ class HeaderTimeoutProtocol(H11Protocol):
         _loop: asyncio.AbstractEventLoop | None = None,
         caller: Caller | None = None,
     ) -> None:
-        """Create the protocol. `caller` tracks the connection limits and is added to each request's state."""
+        """Create the HTTP protocol handler for one connection.
+
+        `caller` counts the connection towards the connection limits, and is added to each request's state.
+        """
         super().__init__(config, server_state, app_state | {CALLER: caller}, _loop)
         self._caller = caller
 

@@ -40,7 +40,10 @@ class AccountOperations:
         nodes: Callable[[], Awaitable[list[str]]],
         node: str,
     ) -> None:
-        """Bind the operations to a session. `nodes` returns all cluster nodes, and `node` is the local one."""
+        """Create the account operations for the login session with this token.
+
+        `nodes` returns all cluster nodes, and `node` is the local one.
+        """
         self._privileged, self._peers, self._token, self._cookie = privileged, peers, token, cookie
         self._nodes, self._node = nodes, node
 
@@ -52,7 +55,10 @@ class AccountOperations:
         return await asyncio.to_thread(_read, found)
 
     async def end(self, ending: Revocation) -> dict[str, str]:
-        """Revoke locally and then on the other nodes. Return the error for each node that failed. Raises Failure."""
+        """Revoke a session or API token on this node and then on the other nodes.
+
+        Return the error for each node that failed. Raises Failure.
+        """
         refused = await self._privileged.end(self._token, ending.kind, ending.name)
         if refused is not None:
             raise _failure(refused)

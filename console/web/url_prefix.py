@@ -22,7 +22,10 @@ class UrlPrefixMiddleware:
     """ASGI middleware that adds a URL prefix to responses. It accepts requests with or without the prefix."""
 
     def __init__(self, application: ASGIApp, path: str) -> None:
-        """Wrap an application. `path` must start with a slash and must not end with one."""
+        """Wrap an ASGI application so that it is served under the URL prefix `path`.
+
+        The prefix must start with a slash and must not end with one.
+        """
         self._application, self._path = application, path
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -50,9 +53,9 @@ class UrlPrefixMiddleware:
         return scope
 
     def _changed(self, start: Message, body: Message) -> Message:
-        """Add the prefix to a redirect header and to URLs in the body.
+        """Add the URL prefix to a response's redirect header and to the URLs in its body.
 
-        Pages and scripts always arrive as one message.
+        Streamed bodies are not rewritten, because pages and scripts are always sent as one ASGI message.
         """
         headers = MutableHeaders(scope=start)
         to = headers.get("location", "")

@@ -111,7 +111,10 @@ def address(steps: Sequence[Supposition], explain: str = "") -> str:
 
 
 def _added(request: Request) -> list[Supposition]:
-    """Return the events that a request adds to the scenario, from a `lost` link or a form."""
+    """Return the simulated events that a request adds to the what-if scenario.
+
+    They come from form fields, or from the `lost` parameter, which names a failed node.
+    """
     given = {name: value.strip() for name, value in request.query_params.items() if name not in ("step", "explain")}
     lost = given.pop("lost", "")
     steps = [Supposition("node", LOST, lost)] if lost else []

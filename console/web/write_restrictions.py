@@ -57,9 +57,9 @@ class RestrictedSnapshots(SnapshotCache):
         return seen
 
     def _by_lists(self, reading: LoadedCib) -> type[Snapshot] | None:
-        """Return the snapshot class for the user's visible ACLs.
+        """Choose the `Snapshot` subclass that reflects the user's ACL restrictions, or None if no ACLs apply.
 
-        This affects only the display, as the controller enforces ACLs.
+        This only affects what the console displays. The controller enforces the ACLs.
         """
         document = reading.document
         if reading.part is not None and not reading.part.writes:

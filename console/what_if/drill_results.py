@@ -46,7 +46,10 @@ class Losses(Struct, frozen=True):
 
 
 def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | None) -> Losses:
-    """Run the drill. Call this in a child process, because it permanently lowers the CPU priority. Raises Failure."""
+    """Simulate each failure scenario of the drill and return the predicted results.
+
+    Call this in a child process, because it permanently lowers the CPU priority. Raises Failure.
+    """
     os.nice(NICENESS)
     if evidence.messaging is not None:
         evidence = with_readings(evidence, document)

@@ -51,7 +51,10 @@ class Supposed(Struct, frozen=True):
 
     @property
     def other_objections(self) -> tuple[str, ...]:
-        """Return `against` without its leading entries, one for each resource that would not run."""
+        """Return the problems that the simulation found, except those about resources that would not run.
+
+        Those are the first entries of `against`.
+        """
         return self.against[sum(each.is_missing for each in self.resources) :]
 
 
@@ -183,9 +186,10 @@ def _is_service(view: ResourceView) -> bool:
 
 
 def _serves(view: ResourceView, other: ResourceView) -> bool:
-    """Return whether a service is still available.
+    """Return whether a service is still available after the simulated events.
 
-    A clone needs one instance, and a promoted one if it had one. Other resources need all members that were running.
+    A clone needs a running instance, and also a promoted instance if it had one before. Other resources need all
+    members that were running before.
     """
     if view.kind in ("clone", "bundle"):
         return bool(other.running_on()) and (not _promoted(view) or _promoted(other))

@@ -106,7 +106,10 @@ def _spawn(command: list[str], environment: dict[str, str]) -> subprocess.Popen[
 
 
 def kill_descendants(mark: str = MARK_PREFIX) -> None:
-    """Kill all processes whose `MARK` variable starts with `mark`, by default those of all this worker's agents."""
+    """Kill the processes that alert agents started, identified by a `MARK` environment value that starts with `mark`.
+
+    By default, this matches all agents of this worker process.
+    """
     entry = f"{MARK}={mark}".encode()
     for _ in range(_ROUNDS):  # A process may fork just before it is killed.
         found = False

@@ -41,7 +41,7 @@ class AlertDispatcher:
     def __init__(
         self, node: str, directories: NodeDirectories, note: Callable[[Note], None], command: Sequence[str] = ()
     ) -> None:
-        """Create the dispatcher. Tests can pass `command` to replace the worker process."""
+        """Create the alert dispatcher. Tests can pass `command` to replace the process that runs the alert agents."""
         self._watch = AlertWatch(node)
         self._note = note
         self._counted = RateLimitedLog(note)
@@ -57,7 +57,10 @@ class AlertDispatcher:
         self._listening: asyncio.Task[None] | None = None
 
     def observe(self, event: Event, effects: Sequence[Effect], document: Document, *, is_dc: bool) -> None:
-        """Queue the alerts for an event that the controller handled. They are sent after its effects are performed."""
+        """Queue the alerts for an event that the controller handled.
+
+        They are sent only after the controller's own I/O for that event has been performed.
+        """
         if self._alerts is None or any(_may_change_configuration(effect) for effect in effects):
             self._alerts = alerts(document)
             if self._alerts and self._writer is None:

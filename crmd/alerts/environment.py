@@ -18,7 +18,10 @@ _MICROSECONDS_DIGITS = 6
 
 
 def variables(alert: AlertTarget, event: AlertEvent, sequence: int, at: datetime) -> dict[str, str]:
-    """Return the variables for one agent run. `sequence` counts this node's alerts, and `at` must have a time zone."""
+    """Return the environment variables for one run of an alert agent.
+
+    `sequence` counts this node's alerts, and `at` must have a time zone.
+    """
     told = {
         "kind": event.kind,
         "version": VERSION,

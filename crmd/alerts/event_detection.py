@@ -47,10 +47,10 @@ class AlertWatch:
     def detect(
         self, event: Event, effects: Sequence[Effect], document: Document, wall: WallSeconds, *, attributes: bool
     ) -> list[AlertEvent]:
-        """Return the alert events for a controller event and its effects, which resulted in `document`.
+        """Return the alerts to raise after the controller has handled an event.
 
-        Attribute changes are included only if `attributes` is set, because finding them requires classifying every
-        patch.
+        `effects` is the controller's output for that event, and `document` is the resulting CIB. Attribute changes are
+        included only if `attributes` is set, because finding them requires classifying every patch.
         """
         told: list[AlertEvent] = []
         match event:

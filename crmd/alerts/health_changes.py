@@ -18,7 +18,10 @@ class HealthChanges:
         self._sent: dict[str, Problem] = {}
 
     def checked(self, problems: Sequence[Problem]) -> list[AlertEvent]:
-        """Return the alerts for a completed run. A problem is not resolved by a check that could not be run."""
+        """Return the alerts for new and resolved problems after a health check.
+
+        A problem does not count as resolved if the check that found it could not run this time.
+        """
         current: dict[str, Problem] = {}
         for problem in problems:
             current.setdefault(problem.key, problem)
@@ -32,7 +35,7 @@ class HealthChanges:
         return events
 
     def failed(self, text: str) -> list[AlertEvent]:
-        """Return the alert for a run that produced no result."""
+        """Return the alert for a health check that failed to produce a result."""
         variables = {"code": "health.not-run", "desc": text, "node": "", "rsc": "", "advice": ""}
         return self._announce([Problem("health.not-run", "health", "not-run", is_live=False, variables=variables)])
 

@@ -40,7 +40,10 @@ class RemoteWatch:
         """The generation of each online remote node."""
 
     def changes(self, effects: Iterable[Effect], document: Document) -> Iterator[RemoteNodeChange]:
-        """Yield the remote node changes in `effects`, which resulted in `document`. Replacing the CIB yields none."""
+        """Yield the state changes of remote nodes in the controller's output `effects`.
+
+        `document` is the resulting CIB. A replacement of the whole CIB yields no changes.
+        """
         if self._names is None:
             self._begin(document)
         for effect in effects:
@@ -88,7 +91,7 @@ class RemoteWatch:
             yield RemoteNodeChange(name, "came")
 
     def _from_connection_result(self, result: OperationRecorded, state: RemoteStateView) -> Iterator[RemoteNodeChange]:
-        """Yield the change that a connection resource's result implies.
+        """Yield the state change of a remote node that follows from an operation result of its connection resource.
 
         The node state of an unreachable node does not change until it is fenced, so only this result reveals the loss.
         """

@@ -38,7 +38,11 @@ def give_up() -> None:
 def serve(
     connection: socket.socket, perform: Callable[[AlertRun], AlertEnded] = run, last: Callable[[], None] = give_up
 ) -> None:
-    """Run alerts until the connection closes and all have finished. `last` starts in a thread when it closes."""
+    """Run the alert agents that the controller requests, until the connection closes and all agents have finished.
+
+    When the connection closes, `last` is called in a new thread. By default, it kills the remaining agents after a
+    grace period.
+    """
     decoder = msgspec.json.Decoder(AlertRun)
     sending = threading.Lock()
 
@@ -54,7 +58,7 @@ def serve(
 
 
 def main() -> None:
-    """Serve the controller that started this process."""
+    """Run alert agents for the controller that started this worker process."""
     follow_rotation()
     reset_priority()
     os.nice(NICENESS)

@@ -28,7 +28,7 @@ def is_untouched(document: Document) -> bool:
 
 
 class FirstImport:
-    """Decides when to import haresources, and submits the result through `ask` as an ordinary client request."""
+    """Decides when to import haresources into the CIB, and submits the import as an ordinary client request."""
 
     def __init__(
         self,
@@ -38,7 +38,7 @@ class FirstImport:
         ask: Callable[[ApplyCib], None],
         note: Callable[[Note], None],
     ) -> None:
-        """Create the importer for the local `node`. `nodes` lists the cluster's voters."""
+        """Create the haresources importer for the local `node`. `nodes` lists the nodes that have a quorum vote."""
         self._config = directories.config
         self._node = node
         self._nodes = nodes
@@ -48,9 +48,9 @@ class FirstImport:
         self._attempts = 0
 
     def is_due(self, state: ClusterState, document: Document) -> bool:
-        """Return True, once, when this node is the quorate DC of an unconfigured cluster.
+        """Return whether the caller should now call `run` to import haresources.
 
-        The caller then calls `run`.
+        The result is True only once, when this node is the DC of a quorate but unconfigured cluster.
         """
         if self._over or not state.quorate or state.dc != state.node:
             return False
@@ -58,9 +58,10 @@ class FirstImport:
         return is_untouched(document)
 
     async def run(self, now: Callable[[], tuple[ClusterState, Document]]) -> None:
-        """Read the files in a thread, then submit the import if it is still due.
+        """Read ha.cf and haresources in a thread, then write the imported configuration if the CIB still needs it.
 
-        The write is forced, because a node that started alone may run resources and would otherwise have none.
+        The write is forced, because a node that started alone is allowed to run resources and would otherwise have none
+        configured.
         """
         try:
             plan = await asyncio.to_thread(self._read)

@@ -77,7 +77,7 @@ Resource = ServiceAddress | Script
 
 @dataclass(frozen=True, slots=True)
 class ResourceLine:
-    """One logical line: a group and the node that it prefers."""
+    """One logical line of haresources: a resource group and its preferred node."""
 
     line: int
     node: str
@@ -142,7 +142,7 @@ class _Parser:
         self.problems.append(Problem(severity, self.path, line, text, value, expected))
 
     def text(self, text: str) -> None:
-        """Parse the text, joining continuation lines. Each word keeps its original line number."""
+        """Parse the text of haresources, joining continuation lines. Each word keeps its original line number."""
         words: list[tuple[int, str]] = []
         continued = 0
         for number, line in enumerate(lines_of(text), start=1):

@@ -102,7 +102,7 @@ def status_reader_of(config: Path) -> KnowsStatus:
 
 
 def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:
-    """Return a function that checks a script's text for the `status` action, without running the script.
+    """Return a function that checks whether a named script supports `status`, by reading it rather than running it.
 
     The first match in `directories` is used. A script that is unreadable or delegates its actions is assumed to support
     it.

@@ -11,7 +11,10 @@ NICENESS = 19
 
 
 async def run_job(command: Sequence[str], given: bytes, timeout_s: float) -> tuple[bytes, str]:
-    """Run a command with `given` as its input. Return its output, and the reason to report if that is unusable."""
+    """Run a command with `given` as its input, and return its output and an error message.
+
+    The caller should report the message only if the output turns out to be unusable.
+    """
     pipe = asyncio.subprocess.PIPE
     try:
         process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, stderr=pipe)

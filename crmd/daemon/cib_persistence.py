@@ -46,9 +46,9 @@ _EMPTY_BYTES_MAX = 64 * 1024
 
 
 class Persistence:
-    """The daemon's only user of the CIB store. It keeps slow disk I/O out of the event loop.
+    """Performs all of the controller's CIB disk I/O in a separate thread, so that it cannot block the event loop.
 
-    The queue is bounded because the replica has only one `Persist` in progress at a time.
+    The queue cannot grow without limit, because the CIB replica requests only one disk write (`Persist`) at a time.
     """
 
     def __init__(
@@ -60,9 +60,10 @@ class Persistence:
         broken: Callable[[BaseException], None],
         machine: Path | None = None,
     ) -> None:
-        """Start the store's thread, in which `note` is called. `broken` receives unexpected exceptions.
+        """Start the thread that writes the CIB to disk.
 
-        `machine` is the root directory for the Pacemaker-compatible copies (`crmd.pacemaker_cib_mirror`).
+        The logging callback `note` is called from that thread. `broken` receives unexpected exceptions. `machine` is
+        the root directory for the Pacemaker-compatible copies (`crmd.pacemaker_cib_mirror`).
         """
         self._machine = machine
         self._not_shown = ""
@@ -90,7 +91,7 @@ class Persistence:
         self._schedule_scrub()
 
     def put(self, effect: StoreEffect) -> None:
-        """Queue a store operation. Any result is delivered through `post`."""
+        """Queue a CIB disk operation. Any result is delivered to the controller through the `post` callback."""
         self._thread.put(partial(self._perform, effect), self._performed, self._broken)
 
     async def divergences(self) -> tuple[Divergence, ...]:
@@ -258,7 +259,7 @@ class SecretScrubber:
         """The number of files from which secrets were removed."""
 
     def step(self, pairs: frozenset[Pair]) -> bool:
-        """Scrub one file and return whether more remain.
+        """Remove the secrets from the next saved CIB file, and return whether more files remain.
 
         After an `OSError`, the next call continues with the next file.
         """

@@ -11,14 +11,17 @@ from cib.replication.background_validation import BackgroundResult, BackgroundWo
 class ValidationThread:
     """Runs CIB parsing and validation jobs in order on one thread.
 
-    libxml2 releases the GIL, and the remaining work yields it every few milliseconds. The replica bounds the queue by
-    requesting only one validation and one current document at a time.
+    This does not stall the event loop: libxml2 releases the GIL, and Python code yields it every few milliseconds. The
+    queue stays short, because the CIB replica has at most one validation and one current parsing job pending.
     """
 
     def __init__(
         self, validator: Validator, post: Callable[[BackgroundResult], None], broken: Callable[[BaseException], None]
     ) -> None:
-        """Create the worker. `post` receives results, and `broken` receives unexpected exceptions."""
+        """Create the thread that parses and validates CIBs.
+
+        `post` receives results, and `broken` receives unexpected exceptions.
+        """
         self._validator = validator
         self._post = post
         self._broken = broken
@@ -26,7 +29,10 @@ class ValidationThread:
         self._thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="apart")
 
     def put(self, work: BackgroundWork) -> None:
-        """Queue a job. Its result is delivered through `post`."""
+        """Queue a CIB parsing or validation job.
+
+        Its result is delivered to the controller through the `post` callback.
+        """
         self._loop.run_in_executor(self._thread, run_background_work, work, self._validator).add_done_callback(
             self._done
         )

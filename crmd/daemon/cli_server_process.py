@@ -19,7 +19,7 @@ PAUSE_S = 10.0
 
 
 def launchers_installed() -> bool:
-    """Return whether the tools are installed as compiled launchers, which use the tool server."""
+    """Return whether the command-line tools are installed as compiled launchers, which run them in a server process."""
     try:
         with open(Path(sysconfig.get_path("scripts"), "crm_node"), "rb") as tool:
             return tool.read(4) == b"\x7fELF"
@@ -28,16 +28,19 @@ def launchers_installed() -> bool:
 
 
 class ToolsProcess(HelperProcess):
-    """Supervises the optional tool server for as long as the controller runs."""
+    """Keeps the optional server process for the command-line tools running for as long as the controller runs."""
 
     def __init__(self, note: Callable[[Note], None], command: Sequence[str] = ()) -> None:
-        """Create the supervisor. Tests can pass `command` to replace the server process."""
+        """Create the supervisor of the server process for command-line tools.
+
+        Tests can replace the server's `command`.
+        """
         super().__init__()
         self._note = note
         self._command = list(command) or (child_command(entry_points.CLI_SERVER) if launchers_installed() else [])
 
     async def keep(self) -> None:
-        """Run the tool server and restart it when it exits, until cancelled."""
+        """Run the server process for command-line tools and restart it when it exits, until cancelled."""
         await asyncio.sleep(BEGIN_S)
         while self._command:
             try:

@@ -132,7 +132,9 @@ class ControllerContext:
 
 
 class ControllerDaemon:
-    """Runs a controller from the cluster stack's `Welcome` message until exit."""
+    """The running `crmd` daemon, from the moment the cluster stack accepts its connection (`Welcome`) until
+    it exits.
+    """
 
     def __init__(self, place: ControllerContext, welcome: Welcome) -> None:
         directories, log = place.directories, place.log
@@ -429,7 +431,7 @@ class ControllerDaemon:
         return bool(user) and acls_apply(self._core.document, Subject.of(user))
 
     def part(self, user: str) -> Part | None:
-        """Return the information that accompanies a CIB if ACLs may hide parts of it from the user."""
+        """Return a summary of what an ACL-restricted user may write, or None if the user may read the whole CIB."""
         return restrictions_for(self._core.document, Subject.of(user))
 
     def version(self) -> tuple[int, int, int]:

@@ -37,7 +37,10 @@ class DailyFencingCheck:
         note: Callable[[Note], None],
         clock: Callable[[], datetime] = lambda: datetime.now().astimezone(),
     ) -> None:
-        """Create the check. `ask` submits a client request, `tell` sends alerts, and `clock` returns the local time."""
+        """Set up the daily check of the fence devices.
+
+        `ask` submits a client request, `tell` sends alerts, and `clock` returns the local time.
+        """
         self._now = now
         self._ask = ask
         self._send_alerts = tell
@@ -101,7 +104,10 @@ class DailyFencingCheck:
             return Failed(0, 0, f"{member} did not answer within {LONGEST_S:g} s")
 
     def _events(self, answers: dict[str, tuple[DeviceAnswer, ...]]) -> list[AlertEvent]:
-        """Return an alert for each new problem and, if there is one, for each node that cannot be fenced."""
+        """Return an alert for each new fence device problem.
+
+        If there is any new problem, also return an alert for each node that no working device can fence.
+        """
         events = [
             fencing_check_event(trouble.target or ",".join(trouble.members), trouble.sentence)
             for trouble in device_troubles(answers, only_new=True)

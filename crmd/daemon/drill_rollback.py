@@ -43,7 +43,7 @@ START_S = 60.0
 
 
 class DrillUndo:
-    """Polls the state of a live drill and rolls the drill back if its command has died."""
+    """Watches a live failure drill, and undoes its changes if the command that runs the drill has died."""
 
     def __init__(
         self,
@@ -52,7 +52,10 @@ class DrillUndo:
         ask: Callable[[ClientRequest], None],
         note: Callable[[Note], None],
     ) -> None:
-        """Create the task. `ask` submits an ordinary client request to the controller."""
+        """Create the task that rolls back abandoned live drills.
+
+        `ask` submits an ordinary client request to the controller.
+        """
         self._directories = directories
         self._now = now
         self._ask = ask

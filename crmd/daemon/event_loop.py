@@ -33,10 +33,10 @@ def wall_ms() -> int:
 
 
 class EventPump:
-    """The event queue and timers of one core.
+    """The event queue and timers that drive a state machine that performs no I/O itself.
 
-    Each event is passed to `handle`. Its effects, except timers, are passed to `perform` in order before the next
-    event.
+    Each event is passed to `handle`, which returns effects (I/O requests). All effects except timers are passed to
+    `perform` in order, before the next event is handled.
     """
 
     def __init__(
@@ -67,14 +67,14 @@ class EventPump:
         return len(self._queue)
 
     def post(self, event: Event) -> None:
-        """Queue an event for the core."""
+        """Queue an event for the state machine to handle."""
         self._queue.append(event)
         if not self._turn_planned:
             self._turn_planned = True
             asyncio.get_running_loop().call_soon(self._turn)
 
     def watch_for_pauses(self, longest_ms: int) -> None:
-        """Send the core a `Paused` event whenever this process stalls for longer than `longest_ms`."""
+        """Send the state machine a `Paused` event whenever this process stalls for longer than `longest_ms`."""
         self._pause_ms = longest_ms
         self._alive_at = self._clock()
 
@@ -131,7 +131,10 @@ class EventPump:
         asyncio.get_running_loop().call_soon(self._turn)
 
     def _check_clocks(self, now: Milliseconds) -> None:
-        """Report clock steps and pauses to the core ahead of the queued events, which a pause may have made stale."""
+        """Notify the state machine if the wall clock has jumped or this process has stalled.
+
+        The notification precedes the queued events, because a stall may have made them outdated.
+        """
         offset = self._wall() - now
         if self._wall_offset is None or abs(offset - self._wall_offset) >= WALL_STEP_MS:
             self._wall_offset = offset

@@ -23,13 +23,16 @@ _WITHOUT_OOM_PROTECTION = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj;
 
 
 class Inspector:
-    """Limits the number, duration and output of the inspections on one node."""
+    """Runs read-only health inspection programs on this node, limiting their number, duration and output."""
 
     def __init__(self) -> None:
         self._running = 0
 
     async def run(self, topic: str, question: bytes) -> Inspected:
-        """Run the topic's program with `question` as its input. Every failure is reported in the result."""
+        """Run the health inspection program for `topic`, with `question` as its input.
+
+        Failures are returned in the result rather than raised.
+        """
         if topic not in PROGRAMS:
             return Inspected(exit_codes.UNAVAILABLE, err=b"the node's version does not support this check")
         if self._running >= RUNNING_MAX:

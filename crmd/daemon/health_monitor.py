@@ -39,7 +39,7 @@ async def _run_check(with_problems: bool) -> tuple[bytes, str]:
 
 
 class HealthMonitor:
-    """Holds the last result, and decides when to run the check again."""
+    """Runs the cluster health check in the background when it is due, and keeps the last result."""
 
     def __init__(
         self,
@@ -61,7 +61,11 @@ class HealthMonitor:
         self._wakeup = asyncio.Event()
 
     def answer(self, request: int) -> Output:
-        """Answer READ_HEALTH or EXPIRE_HEALTH without waiting for a run."""
+        """Answer a client's request to read the last health check result (READ_HEALTH) or to discard it
+        (EXPIRE_HEALTH).
+
+        This never waits for a check to finish.
+        """
         if request == EXPIRE_HEALTH:
             self.expire()
             return Output(0, 0, b"")
@@ -70,11 +74,11 @@ class HealthMonitor:
         return Output(0, 0, msgspec.json.encode(self._current()))
 
     def expire(self) -> None:
-        """Repeat the check early, because its result may have changed."""
+        """Schedule the next health check early, because the last result may be outdated."""
         self._checked = ()
 
     async def run(self) -> None:
-        """Run the check whenever it is due, until cancelled."""
+        """Run the health check whenever it is due, until cancelled."""
         while True:
             with suppress(TimeoutError):
                 async with asyncio.timeout(POLL_S):
@@ -83,7 +87,7 @@ class HealthMonitor:
             await self.run_if_due()
 
     async def run_if_due(self) -> None:
-        """Run the check once if it is due."""
+        """Run the health check once if it is due."""
         now, has_alert = self._clock(), self._has_alert()
         if not has_alert:
             self._changes = HealthChanges()

@@ -55,7 +55,7 @@ class NightlyDrill:
         clock: Callable[[], datetime] = lambda: datetime.now().astimezone(),
         command: Sequence[str] = (),
     ) -> None:
-        """Create the task.
+        """Create the task that runs the nightly failure simulation (drill).
 
         `ask` submits a client request, and tests can pass `command` to replace the drill process.
         """

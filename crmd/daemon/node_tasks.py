@@ -54,7 +54,10 @@ class _CommandResult:
 
 
 class NodeTasks:
-    """Runs tasks that other nodes requested, and posts exactly one `NodeTaskDone` for each."""
+    """Runs commands and inspections on this node for clients on other nodes.
+
+    Each task reports its result to the controller in exactly one `NodeTaskDone` event.
+    """
 
     def __init__(
         self,

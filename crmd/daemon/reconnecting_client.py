@@ -28,10 +28,10 @@ class Peer(Protocol[Out, In]):
 
 
 class ReconnectingClient(Generic[Outgoing, Incoming]):
-    """Maintains a connection to a local daemon.
+    """Maintains a connection to a local daemon, reconnecting when it is lost.
 
-    Messages are dropped while it is disconnected. The core is notified of the disconnection and repeats its requests.
-    For each connection, the event loop calls `connected`, `received` and `gone` in that order.
+    Messages are dropped while there is no connection, so the controller is notified and repeats its requests. For each
+    connection, the callbacks `connected`, `received` and `gone` are called in that order.
     """
 
     def __init__(

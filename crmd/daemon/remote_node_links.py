@@ -38,7 +38,11 @@ class _Open:
 
 
 class RemoteNodeLinks:
-    """Manages the streams to remote nodes. No event is posted for a link after its `CloseLink` or `LinkEnded`."""
+    """Manages the TLS connections (links) to remote nodes.
+
+    Once a link was closed (`CloseLink`) or reported as lost (`LinkEnded`), the controller receives no more events for
+    it.
+    """
 
     def __init__(
         self,
@@ -48,7 +52,10 @@ class RemoteNodeLinks:
         serve: Serve,
         broken: Callable[[BaseException], None],
     ) -> None:
-        """Create the manager. `serve` handles tools on remote nodes, and `broken` receives unexpected exceptions."""
+        """Create the manager of the connections to remote nodes.
+
+        `serve` handles requests from command-line tools on those nodes, and `broken` receives unexpected exceptions.
+        """
         self._directories = directories
         self._document = document
         self._post = post
@@ -60,7 +67,7 @@ class RemoteNodeLinks:
         self._certificates_of: tuple[int, int] | None = None
 
     def perform(self, effect: OpenLink | OverLink | CloseLink) -> None:
-        """Open a link, send on it or close it, without blocking."""
+        """Open, send on or close a connection to a remote node, as the controller requested. This does not block."""
         match effect:
             case OpenLink(link):
                 self._open[link] = _Open(asyncio.create_task(self._dial(effect)))

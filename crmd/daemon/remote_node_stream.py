@@ -41,7 +41,10 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
     """
 
     def __init__(self, decode: Callable[[bytes], Incoming], frame_bytes_max: int, *, paced: bool) -> None:
-        """Create the stream. The connection is dropped if `decode` raises `ValueError` or `msgspec.DecodeError`."""
+        """Create a message stream between a member and a remote node.
+
+        The connection is dropped if `decode` raises `ValueError` or `msgspec.DecodeError`.
+        """
         self._decode = decode
         self._frames = FrameReader(frame_bytes_max)
         self._paced = paced

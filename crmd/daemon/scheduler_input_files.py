@@ -15,9 +15,10 @@ _OLD_TIME = re.compile(rb' execution-date="[^"]*"')
 
 
 def as_input(document: bytes, at: int) -> bytes:
-    """Add the execution date and feature set that a replay needs to a CIB. Other XML is returned unchanged.
+    """Add the execution date and feature set to a CIB, so that it can be replayed as a scheduler input.
 
-    Without a feature set, Pacemaker treats the CIB as older than 2013 and ignores its fail counts.
+    Other XML is returned unchanged. Without a feature set, Pacemaker treats the CIB as older than 2013 and ignores its
+    fail counts.
     """
     start = _START.match(document)
     if start is None:

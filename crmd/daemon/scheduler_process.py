@@ -54,7 +54,7 @@ class SchedulerProcess:
         command: Sequence[str] | None = None,
         work_limit_s: float = WORK_LIMIT_S,
     ) -> None:
-        """Create the manager.
+        """Create the manager of the scheduler process.
 
         `document` returns the CIB as XML, and tests can pass `command` to replace the process.
         """
@@ -99,7 +99,10 @@ class SchedulerProcess:
                 self._restart_timeout()
 
     async def query(self, request: Look | Trace) -> Seen | None:
-        """Query service states or causes. Return None if the scheduler is not running or is computing a transition."""
+        """Ask the scheduler process for the state of each service, or for the causes of service interruptions.
+
+        Return None if the scheduler is not running or is computing a transition.
+        """
         if self._process is None or self._outstanding:
             return None
         self._bring_up_to_date()
@@ -114,7 +117,10 @@ class SchedulerProcess:
             self._invalidate()
 
     def patched(self, patch: Patch) -> None:
-        """Queue a CIB patch for the scheduler. It is sent later, so that it does not delay the reply to the writer."""
+        """Queue a CIB patch for the scheduler process.
+
+        It is sent later, so that it does not delay the reply to the client that changed the CIB.
+        """
         if not self._loaded:
             return
         if not self._patches:

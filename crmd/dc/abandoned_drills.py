@@ -41,7 +41,10 @@ class DrillObservation(msgspec.Struct, frozen=True):
 
 
 class DrillWatch:
-    """Detects that a drill's command has stopped responding. Once a rollback has begun, it is never cancelled."""
+    """Detects that the command running a live failure drill has stopped responding, so the drill must be rolled back.
+
+    Once a rollback has begun, it is never cancelled.
+    """
 
     def __init__(self) -> None:
         self._key = self._alive = ""

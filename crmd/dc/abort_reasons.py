@@ -42,7 +42,7 @@ class Due(IntEnum):
 
 
 class Abort(msgspec.Struct, frozen=True):
-    """A request to abort a transition. Only synapses with at least this `priority` may still start."""
+    """A request to abort a transition. Only actions with at least this `priority` may still start."""
 
     reason: str
     priority: int = INFINITY
@@ -50,7 +50,7 @@ class Abort(msgspec.Struct, frozen=True):
 
 
 def abort_for(changes: Iterable[Change]) -> Abort | None:
-    """Return an abort for the first relevant change, or None if no change affects scheduling."""
+    """Return a transition abort request for the first CIB change that affects scheduling, or None if none does."""
     found = [(reason, change) for change in changes if (reason := _reason(change))]
     if not found:
         return None

@@ -131,7 +131,9 @@ class Execution:
 
     @property
     def busy(self) -> bool:
-        """Whether any transition, inherited operation or received result is unfinished."""
+        """Whether a transition or an earlier DC's operation is still running, or a received result is still
+        unprocessed.
+        """
         return bool(self._open or self._adopted or self.results.waiting)
 
     @property
@@ -142,7 +144,10 @@ class Execution:
 
     @property
     def busy_resources(self) -> frozenset[Busy] | None:
-        """The resources that must be excluded from scheduling, or None if the scheduler must not run at all."""
+        """The resources with unfinished actions, which the next scheduler run must leave alone.
+
+        The value is None if the scheduler must not run at all.
+        """
         newest = self._transition
         if self.results.waiting or (newest and not (newest.over or newest.aborted or newest.detached is not None)):
             return None
@@ -155,7 +160,11 @@ class Execution:
         return found
 
     def may_compute(self, now: Milliseconds) -> bool:
-        """Return whether the scheduler may run, which requires that only slow resource operations are in flight."""
+        """Return whether the scheduler may run now.
+
+        It may if no action is in progress, or if the only ones are resource operations that have already been running
+        for PATIENCE_MS.
+        """
         if not self.busy:
             return True
         if self.busy_resources is None:
@@ -174,7 +183,10 @@ class Execution:
 
     @property
     def left_out(self) -> str:
-        """A log message suffix that names the excluded resources, which the saved scheduler input does not show."""
+        """Text for the log that names the busy resources that the scheduler run skipped.
+
+        The saved scheduler input does not show them.
+        """
         names = dict.fromkeys(one.resource for one in sorted(self._excluded))
         return (
             (f"; deferred, with their related resources, until pending operations finish: {', '.join(names)}")
@@ -184,7 +196,7 @@ class Execution:
 
     @property
     def all_busy_excluded(self) -> bool:
-        """Whether every resource that is busy now was excluded from the last scheduler run."""
+        """Whether the last scheduler run skipped every resource that now has an unfinished action."""
         busy_resources = self.busy_resources
         return busy_resources is not None and busy_resources <= self._excluded
 
@@ -194,7 +206,9 @@ class Execution:
         return self._transition.graph if self._transition is not None else None
 
     def under_way(self, nodes: set[str] | None = None) -> list[InFlightOperation]:
-        """Return the operations in flight, including inherited ones, on the given nodes or on all nodes."""
+        """Return the running operations on the given nodes or on all nodes, including those that an earlier
+        DC started.
+        """
         found = [each for each in self._adopted.under_way() if nodes is None or each.node in nodes]
         for transition in self._open:
             for action in transition.in_flight:
@@ -208,7 +222,7 @@ class Execution:
         return found
 
     def check_excluded_resources(self, now: Milliseconds) -> None:
-        """Request a scheduler run if a resource that the last run excluded is no longer busy.
+        """Request a scheduler run if a resource that the last run skipped as busy has now finished its actions.
 
         The current transition continues if possible. Aborting it could make two chains of slow actions abort each other
         indefinitely, each after its first step.
@@ -253,7 +267,7 @@ class Execution:
         return len(actions)
 
     def start(self, now: Milliseconds) -> None:
-        """Begin the prepared graph."""
+        """Start executing the transition that `prepare` created."""
         assert self._transition is not None
         self.repetition.begins(now)
         self._transition.start(now)
@@ -262,9 +276,10 @@ class Execution:
     def abort(
         self, reason: str, now: Milliseconds, priority: int = INFINITY, due: Due = Due.NOW, *, own: bool = False
     ) -> None:
-        """Abort the open transitions and request a scheduler run. Actions below `priority` no longer start.
+        """Abort the unfinished transitions and request a scheduler run.
 
-        `own` means that the transition caused the abort itself, so the next transition may be a repetition.
+        Actions with a priority below `priority` no longer start. Set `own` if the transition itself caused the abort,
+        so that the backoff for repeating transitions is not reset.
         """
         if not own:
             self.repetition.on_external_event()
@@ -313,10 +328,10 @@ class Execution:
     def bundle_node_updates(
         self, host: str, table: ResourceTable | None, parts: dict[str, NodeReport]
     ) -> list[Request]:
-        """Return the CIB updates for the bundle nodes on a joining host.
+        """Return the CIB updates for the bundle nodes whose containers run on a joining host.
 
-        Bundle nodes that have since moved to another host are removed from `parts`. The scheduler finds their container
-        active twice and stops it.
+        `parts` holds the state that the host reported for each node. A bundle node that has since moved to another host
+        is removed from `parts`. The scheduler then finds its container active on both hosts and stops it.
         """
         requests = self.routes.held_by(table) if table is not None and self._join.find(host) is not None else []
         for node in self.routes.bundle_nodes_on(host) if table is not None else ():
@@ -346,11 +361,11 @@ class Execution:
                 self.routes.send(host, Recorded(tuple(map(result_key, part.results))))
 
     def _runs_on(self, node: str, host: str) -> bool:
-        """Return whether a node is this host, or a bundle node whose container is up on it."""
+        """Return whether `node` is `host` itself, or a bundle node whose container is running on `host`."""
         return node == host or ((container := self.routes.container(node)) is not None and container.host == host)
 
     def receive_results(self, host: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
-        """Accept results from a joined executor.
+        """Accept operation results from a node that has joined.
 
         Results from a container that is gone are acknowledged and discarded.
         """
@@ -488,7 +503,7 @@ class Execution:
         self.abort(f"{action.task_key} returned no result", now, own=True)
 
     def expire_inherited(self, now: Milliseconds) -> None:
-        """Record failures for the inherited operations whose results are overdue."""
+        """Record a failure for each operation that an earlier DC started and whose result is overdue."""
         for node, operation in self._adopted.lost(now):
             self._record_lost(node, operation)
 
@@ -525,9 +540,9 @@ class Execution:
     # results
 
     def judge(self, node: str, result: Finished) -> Judgement:
-        """Classify a result against the transition that requested it.
+        """Determine whether an operation result is the one that its transition expected.
 
-        A result from the wrong node confirms no action.
+        A result from a different node than the action's does not complete the action.
         """
         judgement = judge(result, transition := self._transition_for_result(result), self._uuid, self._offsets)
         action = transition.action(judgement.action) if transition and judgement.action is not None else None
@@ -536,7 +551,7 @@ class Execution:
         return judgement
 
     def result_recorded(self, node: str, result: Finished) -> None:
-        """Stop waiting for an inherited operation whose result is now in the CIB."""
+        """Stop waiting for an operation that an earlier DC started, now that its result is in the CIB."""
         self._adopted.ended(node, result.operation.transition_key, result.operation.resource)
 
     def apply_result(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
@@ -603,7 +618,7 @@ class Execution:
             self._process_effects(now)
 
     def _delete_pending_entry(self, node: str, resource: str, key: str) -> None:
-        """Delete the pending entry of an operation that ended without a result to replace it."""
+        """Delete an operation's "pending" entry from the CIB history, when the operation ended without a result."""
         if requests := self._cib.delete_pending(node, resource, key):
             self._outbox.write(Upkeep("delete a pending operation"), requests)
 
@@ -652,9 +667,10 @@ class Execution:
 
 
 def _needs_follow_up(graph: Graph) -> bool:
-    """Return whether the scheduler can plan further steps only from the results of this graph.
+    """Return whether the scheduler must run again after this transition, because further steps depend on its results.
 
-    Examples are missing monitors, probes on a guest that has come up, and the start of a relocated replica.
+    Examples are restarting missing monitors, probing a guest node that has come up, and starting a relocated bundle
+    replica.
     """
     return (
         leaves_unmonitored(graph)

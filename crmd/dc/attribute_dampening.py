@@ -76,7 +76,7 @@ class Dampening:
             self._outbox.send(origin, ForwardAnswer(asked, Done(0)))
 
     def _broadcast(self, news: Dampened) -> None:
-        """Send a queued value to the members, because agents can query the values of other nodes."""
+        """Send a dampened attribute's unwritten value to the members, because agents can query other nodes' values."""
         members = self._join.members
         if able := tuple(each.member.name for each in members if each.request and WAITING_VALUES in each.request.knows):
             self._outbox.put(SendToMembers(able, news))

@@ -56,7 +56,9 @@ class _Cleanup:
 
 @dataclass(slots=True)
 class _CleanupExceptions:
-    """The resources that a cleanup's reply mentions separately, because they are deleted or were skipped."""
+    """The resources that need a remark in the reply to a cleanup, because they were skipped or are no longer
+    configured.
+    """
 
     names: dict[str, None] = field(default_factory=dict)
     may_run: list[str] = field(default_factory=list)
@@ -197,10 +199,10 @@ class DcClients:
         return erased_resources(self._cib.document, self._cib.id_of(node))
 
     def _stops_removed(self, node: str) -> bool:
-        """Return whether the cluster will stop deleted resources on this node.
+        """Return whether the cluster will stop orphaned resources (deleted from the configuration) on this node.
 
-        If so, even a cleanup that names such a resource keeps its history, because the request may predate the
-        deletion.
+        If so, a cleanup keeps an orphan's operation history even if it names the orphan, because the request may
+        predate the deletion.
         """
         options = self._cib.options()
         is_here = self._join.find(node) is not None or self._execution.routes.accepts_requests(node)
@@ -239,7 +241,10 @@ class DcClients:
         return [name for name in names if wanted is None or base_name(name) in wanted]
 
     def _names(self, resource: str) -> set[str] | None:
-        """Return the name and those of all resources inside it, or None if an empty name selects all resources."""
+        """Return a resource's name and the names of all resources inside it.
+
+        Return None for an empty name, which means all resources.
+        """
         return {base_name(resource), *names_within(self._cib, base_name(resource))} if resource else None
 
     def _start_cleanup(self, cleanup: _Cleanup) -> None:

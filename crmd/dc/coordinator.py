@@ -87,7 +87,10 @@ class Hold(NamedTuple):
 
 
 class Coordinator:
-    """Directs the cluster for one DC term. State that outlives the term is passed to the constructor."""
+    """Directs the cluster during one term of office of this node as DC.
+
+    State that outlives the term is passed to the constructor.
+    """
 
     def __init__(
         self,
@@ -103,7 +106,7 @@ class Coordinator:
         cluster: ClusterSettings,
         last_request: int = 0,
     ) -> None:
-        """Create the coordinator for a new term.
+        """Create the DC's coordinator for a new term of office.
 
         `last_request` is the number of this node's last scheduler request. Numbering continues from it, so that a late
         reply about an outdated CIB cannot be mistaken for a reply in this term.
@@ -169,7 +172,7 @@ class Coordinator:
         hold: Hold,
         now: Milliseconds,
     ) -> None:
-        """Start the term by sending join offers to all members.
+        """Start this node's term as DC by sending join offers to all members.
 
         `known` lists the members whose state this node recorded in its `previous` term. `left` maps the nodes that left
         cleanly to their last generation. The scheduler does not run until `hold` ends.
@@ -190,11 +193,11 @@ class Coordinator:
     # joins
 
     def is_outranked_by(self, request: JoinRequest) -> bool:
-        """Return whether a member that joins late has a better CIB than the one already chosen.
+        """Return whether a member that joins late has a newer CIB than the one that this DC chose for the cluster.
 
-        If only a minority took part in the choice, the chosen CIB may lack acknowledged changes. No write of this term
-        is acknowledged yet, so the choice can safely be repeated. A majority's choice contains every acknowledged
-        change, and its new stamp outranks any late CIB.
+        If the DC chose among only a minority of the nodes, the chosen CIB may lack acknowledged changes. This DC has
+        then acknowledged no write yet, so it can safely choose again. A CIB chosen among a majority contains every
+        acknowledged change. It is marked with this DC's term, and so ranks above any late member's CIB.
         """
         if not self._agreed or request.term != self.term:
             return False
@@ -202,11 +205,12 @@ class Coordinator:
         return choose([own, request.point]) == 1 and relation(own, request.point) is not Relation.SAME
 
     def outranking_round(self, request: JoinRequest) -> int | None:
-        """Return the election round of an earlier DC whose stamp would make a member's executor reject this DC, or
-        None.
+        """Check whether a member's executor would reject this DC as outdated. If so, return the election round to
+        exceed.
 
-        If all controllers restart within one view, they count rounds from 1 again. The executors survive, and reject
-        any request with an older stamp than the newest that they have accepted.
+        Otherwise return None. If all controllers restart without a membership change, they count election rounds from 1
+        again. The executors keep running, and reject any request from a lower round than the highest that they have
+        accepted.
         """
         stamp = request.table.newest_stamp if request.table is not None else None
         if stamp is None or request.term != self.term:
@@ -238,7 +242,7 @@ class Coordinator:
             self._rejoin(sender, "joins", state, now)
 
     def confirmed(self, sender: str, now: Milliseconds) -> None:
-        """Handle a member's confirmation that its replica has the chosen CIB."""
+        """Complete a member's join, after it has confirmed that its CIB is in sync with the DC's."""
         self.join.confirmed(sender, now)
 
     def results(self, sender: str, message: Results, now: Milliseconds) -> None:
@@ -247,7 +251,10 @@ class Coordinator:
             self.execution.receive_results(sender, message.results, now)
 
     def on_confirmation_timeout(self, state: State, now: Milliseconds) -> None:
-        """Make the members that did not confirm the node states in time join again. The join has its own timeouts."""
+        """Restart the join of each member that did not confirm in time that it received the updated node states.
+
+        The join has its own timeouts.
+        """
         for name in self.register.unconfirmed():
             entry = self.join.find(name)
             assert entry is not None
@@ -314,7 +321,10 @@ class Coordinator:
     # Choosing the CIB
 
     def _agree(self, now: Milliseconds) -> bool:
-        """Choose the best CIB and return whether this node has it. If another member has it, start fetching it."""
+        """Choose the most up-to-date CIB among the members, and return whether this node already has it.
+
+        If another member has it, start fetching it.
+        """
         if self._fetching:
             return False
         if self._agreed:
@@ -339,20 +349,20 @@ class Coordinator:
         return False
 
     def on_cib_fetched(self, sender: str, message: CibHere) -> None:
-        """Pass the fetched CIB to the local replica.
+        """Pass the newest CIB, fetched from another member, to the local replica.
 
-        The choice takes effect only in `adopted`. Parsing can be slow, and a replica that took the DC role earlier
-        would replicate its old document.
+        The join continues only when `adopted` is called. Parsing can be slow, and if the replica took the DC role
+        before it finished, it would distribute its old CIB.
         """
         if sender == self._fetching and message.term == self.term:
             self._outbox.cancel(FETCH_TIMER)
             self._outbox.put(AdoptCib(message.document, message.point, message.settled))
 
     def adopted(self, now: Milliseconds) -> None:
-        """Continue the join after the local replica has adopted the fetched CIB.
+        """Continue the join after the CIB fetched from another member has replaced the local one.
 
-        That CIB lacks this DC's earlier records, so members that sent a short join request must report their full
-        state.
+        That CIB lacks the resource states that this DC recorded earlier. Members that omitted their resource state from
+        their join request must therefore report it now.
         """
         self._fetching = ""
         self._agreed = True
@@ -367,9 +377,10 @@ class Coordinator:
                 self.join.offer(entry.member.name, now)
 
     def fetch_timed_out(self, now: Milliseconds) -> None:
-        """Have the member with the chosen CIB join again, and allow more time for the next attempt.
+        """Handle a timeout in fetching the newest CIB: make its member join again, and allow more time for the next
+        fetch.
 
-        That CIB may hold acknowledged changes, so it is passed over only if the member does not join.
+        That CIB may hold acknowledged changes, so another is chosen only if the member fails to join.
         """
         if name := self._fetching:
             self.fetch_failed("timed out")
@@ -397,9 +408,10 @@ class Coordinator:
         return not (self._quorum.quorate or options.stonith_enabled or options.no_quorum_policy in ("ignore", "freeze"))
 
     def advance(self, state: State, now: Milliseconds, *, emptying: bool = False) -> None:
-        """Take the next step whose precondition holds. Call this again after every change of state.
+        """Perform the DC's next step, such as completing the join or running the scheduler, if it is now possible.
 
-        `emptying` is true while a lost node is still stopping its resources.
+        Call this again after every change of state. `emptying` is true while a lost node is still stopping its
+        resources.
         """
         if self._only_stops and not emptying and now >= self._hold.until:
             self._only_stops = False
@@ -445,13 +457,18 @@ class Coordinator:
         self.take_role()
 
     def take_role(self) -> None:
-        """Give the local replica the DC role and the list of its followers, provided that it has the chosen CIB."""
+        """Make the local CIB replica the one that the members replicate from, once it holds the CIB chosen in
+        the join.
+        """
         if not self._agreed:
             return
         self._outbox.put(TakeRole(self.taking_part()))
 
     def taking_part(self) -> tuple[str, ...]:
-        """Return the members whose replicas follow this DC. The local node is included even before it has joined."""
+        """Return the members that replicate the CIB from this DC.
+
+        The local node is included even before it has joined.
+        """
         return tuple(
             entry.member.name
             for entry in self.join.members
@@ -532,7 +549,10 @@ class Coordinator:
         )
 
     def _transition_delay(self) -> Hold:
-        """Return the hold for transition-delay. It counts from the first event, so constant events cannot extend it."""
+        """Return the delay that `transition-delay` imposes on the next scheduler run.
+
+        It counts from the first event, so constant events cannot extend it.
+        """
         since, delay = self.execution.disturbed_at, self._cib.options().transition_delay_ms
         return Hold(Milliseconds(since + delay if since is not None else 0), "for further events (transition-delay)")
 
@@ -600,7 +620,10 @@ class Coordinator:
             self._outbox.put(Happened(FsaInput.NOTHING_TO_DO))
 
     def retry_withheld(self, now: Milliseconds) -> None:
-        """Handle WITHHELD_TIMER: decide again, without aborting the transition in progress."""
+        """Run the scheduler again to retry actions that were withheld as unsafe, when WITHHELD_TIMER expires.
+
+        The transition in progress is not aborted.
+        """
         self._withheld.expired()
         self.execution.request_scheduler_run(now)
 
@@ -623,11 +646,17 @@ class Coordinator:
         self._retry_at = None
 
     def execute(self) -> None:
-        """Start the prepared transition as soon as all members have confirmed the node states."""
+        """Start the prepared transition as soon as all members have confirmed that they received the updated node
+        states.
+        """
         self._to_start = True
 
     def enter_idle(self, now: Milliseconds) -> None:
-        """Become idle: clear obsolete marks and set the timer for the next periodic or time-based scheduler run."""
+        """Enter the idle state and set the timer for the next periodic or time-based scheduler run.
+
+        For nodes that have now been probed, also delete the CIB records that they left resources running or ran another
+        cluster manager.
+        """
         if not self.execution.unfinished:
             # The plan is complete. Drop it, so that the status does not say that a fenced node must be fenced.
             self._plans = ()
@@ -690,7 +719,7 @@ class Coordinator:
                 pass
 
     def quorum(self, quorum: Quorum, state: State, hold: Hold, now: Milliseconds) -> None:
-        """Handle a change of quorum within the current view."""
+        """Handle the gain or loss of quorum without a change of membership."""
         self._quorum, self._hold = quorum, max(self._hold, hold)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             self.register.quorum(quorum)
@@ -734,9 +763,10 @@ class Coordinator:
         }
 
     def known_to_next_term(self) -> dict[str, Member]:
-        """Return the recorded members that need not report their full state in this node's next term.
+        """Return the members that need not report their full resource state again if this node is re-elected DC.
 
-        Members with an operation recorded as pending are excluded, because the request may never have reached them.
+        Their state is already in the CIB. Members with an operation recorded as pending are excluded, because the
+        request may never have reached them.
         """
         known = self.recorded_members()
         for node, operation, _ in self.execution.under_way():

@@ -11,12 +11,15 @@ from crmd.states import State
 
 
 def blocks_scheduling(draining: tuple[str, ...], state: State, *, fencing: bool) -> bool:
-    """Return whether scheduling must wait for a draining node. With fencing enabled, the node is fenced instead."""
+    """Return whether scheduling must wait for a node that is stopping its resources after dropping out of the cluster.
+
+    With fencing enabled, the node is fenced instead.
+    """
     return bool(draining) and not fencing and state is State.POLICY_ENGINE
 
 
 def drain_notices(draining: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
-    """Return the status notice that explains the wait for draining nodes."""
+    """Return the status message that explains that the DC is waiting for lost nodes to stop their resources."""
     if not draining or fencing:
         return ()
     names = ", ".join(draining)

@@ -42,7 +42,7 @@ _FENCE_ACTIONS: dict[str, FenceAction] = {"off": "off", "on": "on", "reboot": "r
 
 
 class Transitions(Protocol):
-    """The part of `Execution` that fencing requests use."""
+    """The interface through which the DC's fencing code reads and updates transitions. `Execution` implements it."""
 
     @property
     def number(self) -> int:
@@ -93,7 +93,7 @@ class FencingRequests:
         joined: Callable[[str], bool],
         routes: Routes,
     ) -> None:
-        """Create the tracker. `joined` returns whether a member has completed its join."""
+        """Create the tracker of the DC's fencing requests. `joined` returns whether a member has completed its join."""
         self._joined = joined
         self._routes = routes
         self._outbox = outbox
@@ -149,7 +149,9 @@ class FencingRequests:
         return (transition, action.id) in asked
 
     def resets_changed(self, now: Milliseconds) -> None:
-        """Take over the fencing actions that another member's fencer ended without success."""
+        """Request the fencing of any node that another member was fencing, if that member's attempt ended without
+        success.
+        """
         for identity, entry in list(self._requests.items()):
             known = self.fenced.get(entry.target) == self._resets.last_seen(entry.target)
             if not entry.elsewhere or known or self._resets.by_another(entry.target, self._me):
@@ -167,7 +169,9 @@ class FencingRequests:
         self.done(self._last, True, "", incarnation, now)
 
     def done(self, identity: int, ok: bool, reason: str, incarnation: int, now: Milliseconds) -> None:
-        """Handle the result of fencing generation `incarnation` of a node. Only a success here marks a node as
+        """Handle the result of a fencing request.
+
+        `incarnation` identifies which run of the node's cluster stack was fenced. Only a success here marks a node as
         fenced.
         """
         entry = self._requests.get(identity)

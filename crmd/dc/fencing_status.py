@@ -15,12 +15,16 @@ class ClusterFencingStatus:
     """The latest fencer status of each member during one DC term."""
 
     def __init__(self, last_seen: Callable[[str], int]) -> None:
-        """Create the tracker. `last_seen` returns a node's generation in its last view, or 0 if it was never seen."""
+        """Create the tracker of the members' fencing activity.
+
+        `last_seen` returns the generation (incarnation number) with which a node was last a member, or 0 if it never
+        was.
+        """
         self.last_seen = last_seen
         self._reported: dict[str, FencingHere] = {}
 
     def update(self, member: str, fencing: FencingHere | None) -> tuple[str, ...]:
-        """Store a member's fencer status, and return the nodes whose latest incarnation is newly reported as fenced.
+        """Store a member's fencer status, and return the nodes that it newly reports as fenced since they last started.
 
         `fencing` is None for a member that runs an earlier release.
         """
@@ -43,7 +47,9 @@ class ClusterFencingStatus:
         return any(target in fencing.resets for fencing in self._reported.values())
 
     def ended(self, target: str) -> frozenset[tuple[str, int]]:
-        """Return the successful fencings of `target`, as pairs of the reporting member and the fenced generation."""
+        """Return each successful fencing of `target` as (member that reported it, incarnation number that was
+        fenced).
+        """
         told = self._reported.items()
         return frozenset(
             (member, incarnation) for member, each in told for name, incarnation in each.ended if name == target
@@ -54,6 +60,6 @@ class ClusterFencingStatus:
         return next((name for name, fencing in self._reported.items() if name != me and target in fencing.resets), "")
 
     def fenced_nodes(self) -> tuple[str, ...]:
-        """Return the nodes whose latest incarnation was fenced or manually confirmed as down."""
+        """Return the nodes that were fenced or manually confirmed as down, and have not rejoined since."""
         ended = (each for fencing in self._reported.values() for each in fencing.ended)
         return tuple(dict.fromkeys(name for name, incarnation in ended if self.last_seen(name) == incarnation))

@@ -45,7 +45,7 @@ class FileChanges:
         """Each member's reply, or None while it is outstanding."""
 
     def submit(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
-        """Queue a client's change, and start it if no other change is in progress."""
+        """Queue a client's change to ha.cf or authkeys, and start it if no other change is in progress."""
         self._queue.append((origin, message.number, request))
         if len(self._queue) == 1:
             self._begin(now)
@@ -67,7 +67,7 @@ class FileChanges:
         self._outbox.timer(FILES_TIMER, now + ANSWER_MS)
 
     def on_reply(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
-        """Record a member's result for the current change or its dry run."""
+        """Record a member's result for the current change to ha.cf or authkeys, or for its dry run."""
         if taken.number == self._number and self._answers.get(sender, taken) is None:
             self._answers[sender] = taken
             self._advance(now)
@@ -124,7 +124,7 @@ def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
 
 
 def _missing_keys(answers: dict[str, FilesTaken]) -> list[str]:
-    """Return an error for each member that would use a key that other members lack.
+    """Return an error for each member that would use a key from authkeys that other members lack.
 
     This is checked for every change, because members reload their entire files, including any manual edits.
     """

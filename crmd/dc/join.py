@@ -51,7 +51,7 @@ _AWAITED_FIRST = (JoinPhase.OFFERED, JoinPhase.ABSENT)
 
 @dataclass(slots=True)
 class JoinMember:
-    """One member of the view, as the DC sees it."""
+    """The DC's record of one cluster member and the progress of its join."""
 
     member: Member
     phase: JoinPhase
@@ -79,7 +79,10 @@ class Join:
         join_bound_ms: int,
         restart_bound_ms: int,
     ) -> None:
-        """Create the tracker. `incarnation` identifies the local controller process in join offers."""
+        """Create the tracker of the members' joins to this DC.
+
+        `incarnation` identifies the local controller process in join offers.
+        """
         self._outbox = outbox
         self.term = term
         self._me = me.name
@@ -103,9 +106,10 @@ class Join:
         known: dict[str, Member] | None = None,
         previous: Term = NO_TERM,
     ) -> None:
-        """Send an offer to each member whose controller is running, and wait for the controllers that are starting.
+        """Send a join offer to each member whose controller is running, and wait for the controllers that are starting.
 
-        Members in `known` were recorded in this node's `previous` term and need not report their full state again.
+        Members in `known` need not report their full resource state, because this node recorded it in its `previous`
+        term as DC.
         """
         self._known, self._previous = dict(known or {}), previous
         for member in members:
@@ -126,7 +130,9 @@ class Join:
             self._known.clear()
 
     def peer(self, name: str, state: PeerState, now: Milliseconds) -> None:
-        """Update a member's join phase after its controller started, began restarting or was given up."""
+        """Update a member's join phase after its controller has started, is restarting, or will no longer be
+        restarted.
+        """
         self.require_full_state(name)
         self._appear(name, state, now)
 
@@ -196,10 +202,10 @@ class Join:
         return True
 
     def add_late_results(self, name: str, results: tuple[Finished, ...]) -> bool:
-        """Add results to a member's join request if that request has not been recorded yet, and return whether they
-        were added.
+        """Add operation results to a member's join request, unless its contents have already been written to the CIB.
 
-        If they were written immediately, the older state in the join request would overwrite them.
+        Return whether the results were added. If they were written immediately, the older state in the join request
+        would overwrite them.
         """
         entry = self._members.get(name)
         if entry is None or entry.request is None or entry.recorded or entry.phase is not JoinPhase.CONFIRMED:
@@ -210,14 +216,21 @@ class Join:
         return True
 
     def no_longer_in_flight(self, name: str, key: str) -> None:
-        """Remove a finished operation from a member's join request, unless the request has already been recorded."""
+        """Remove a finished operation from those that a member's join request lists as running.
+
+        Do nothing if the request's contents have already been written to the CIB.
+        """
         entry = self._members.get(name)
         if entry is not None and entry.request is not None and not entry.recorded:
             left = tuple(each for each in entry.request.in_flight if each.transition_key != key)
             entry.request = replace(entry.request, in_flight=left)
 
     def expired(self, now: Milliseconds) -> None:
-        """Mark the members whose join has timed out as GONE, or extend their deadline if that would be unsafe."""
+        """Give up on the members whose join has timed out, by marking them as GONE.
+
+        A member gets more time instead while others are still answering, while no majority has accepted this DC, or, up
+        to a limit, if fencing is disabled.
+        """
         accepted, quiet_at = self._accepted_by_most, Milliseconds(self._answered_at + self._join_bound_ms // 2)
         for name, entry in self._members.items():
             if entry.phase not in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) or entry.deadline > now:
@@ -263,7 +276,7 @@ class Join:
 
     @property
     def members(self) -> tuple[JoinMember, ...]:
-        """All members of the view, sorted by name."""
+        """The join states of all current cluster members, sorted by name."""
         return tuple(self._members.values())
 
     def all_support(self, ability: str) -> bool:
@@ -280,7 +293,7 @@ class Join:
         return entry is not None and entry.request is not None and ability not in entry.request.knows
 
     def find(self, name: str) -> JoinMember | None:
-        """Return a member's join state, or None if the node is not in the view."""
+        """Return a node's join state, or None if the node is not a current cluster member."""
         return self._members.get(name)
 
     def joined(self, name: str) -> bool:

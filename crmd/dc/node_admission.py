@@ -32,7 +32,11 @@ _QUESTION = Request("query", xpath="/cib/status/heard")
 
 
 class Admission:
-    """Tracks which members have received the latest node states, and which are held back by a pending reset."""
+    """Decides when joined members may run resources.
+
+    It tracks which members have received the latest node states, and which must wait because a fence device may still
+    reset them.
+    """
 
     def __init__(self, outbox: DcOutbox, term: Term, resets: ClusterFencingStatus, bound_ms: int) -> None:
         self._outbox = outbox
@@ -48,12 +52,14 @@ class Admission:
 
     @property
     def open(self) -> bool:
-        """Whether all members have confirmed the node states, so that actions may be requested."""
+        """Whether all members have confirmed that they received the latest node states, so that the DC may start
+        actions.
+        """
         return not self._awaited
 
     @property
     def unconfirmed(self) -> tuple[str, ...]:
-        """The members that have not confirmed the node states yet."""
+        """The members that have not yet confirmed that they received the latest node states."""
         return tuple(self._awaited)
 
     def await_confirmation(self, members: Iterable[str], now: Milliseconds) -> None:
@@ -68,7 +74,11 @@ class Admission:
         return self._last
 
     def on_reply(self, name: str, number: int) -> str:
-        """Process a member's reply. Return its name if it was held back and can now be admitted, or an empty string."""
+        """Handle a member's reply to the DC's query, which proves that it is alive and has received the node states.
+
+        Return the member's name if it was barred from running resources during a fencing and may now run them.
+        Otherwise return an empty string.
+        """
         # Query numbers decrease, and a reply also confirms all earlier queries.
         if number <= self._awaited.get(name, number - 1):
             del self._awaited[name]
@@ -84,20 +94,23 @@ class Admission:
         self._held.pop(name, None)
 
     def hold(self, name: str) -> None:
-        """Hold a member back from running resources until its pending reset is resolved."""
+        """Bar a member from running resources until the pending fencing operation against it has ended."""
         self._held[name] = 0
 
     def holds(self, name: str) -> bool:
-        """Whether a member is held back because of a reset."""
+        """Return whether a member is barred from running resources because a fence device may still reset it."""
         return name in self._held
 
     @property
     def held(self) -> tuple[str, ...]:
-        """The members that are held back because of a pending reset."""
+        """The members that are barred from running resources because a fence device may still reset them."""
         return tuple(self._held)
 
     def resets_changed(self) -> None:
-        """Send a liveness query to each held member that a fence device is no longer acting on."""
+        """Ask each member whose fencing has ended whether it is still alive.
+
+        It may run resources only after it replies.
+        """
         for name, asked in self._held.items():
             if self._resets.under_way(name):
                 self._held[name] = 0

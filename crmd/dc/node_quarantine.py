@@ -11,11 +11,12 @@ from crmd.recorded.cib_view import NodeRow
 
 
 def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: ClusterOptions) -> bool:
-    """Return whether a member of an inquorate partition must stay idle. `row` is its state in the CIB.
+    """Return whether a member must be given no resources until its partition has quorum.
 
-    With no-quorum-policy=freeze, the partition keeps its resources and may move them. A node that started in it may
-    already be recorded as down by the majority, which would start a resource that moved there without fencing the node
-    again. A node with active resources cannot be in that situation.
+    `row` is the member's state in the CIB. With no-quorum-policy=freeze, a partition without quorum keeps its resources
+    and may move them between its nodes. The majority may already have recorded a newly started node as down, and would
+    not fence it again. A resource that moved to that node could then be started twice. This cannot happen to a node
+    that already has active resources.
     """
     if request.met_quorum or options.no_quorum_policy != "freeze" or not options.stonith_enabled:
         return False
@@ -25,7 +26,7 @@ def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: Cluster
 def runs_nothing(request: JoinRequest, row: NodeRow | None) -> bool:
     """Return whether a member has no active resources, operations in flight or resources in an unknown state.
 
-    A short join request reports no changes, so the member's state in the CIB is used instead.
+    If its join request omits the resource state as unchanged, the member's state in the CIB is used instead.
     """
     if request.in_flight:
         return False
@@ -39,13 +40,15 @@ def lost_idle_nodes(
 ) -> tuple[str, ...]:
     """Return the lost nodes that certainly run no resources and therefore need no fencing.
 
-    A node that is recorded as held back was idle when it joined, and received no action in that term, because the
-    record is removed from every member's CIB before its first action (`crmd.dc.node_admission`). Two checks rule out a
-    later DC:
+    These are nodes that the CIB records as barred from running resources. Such a node was idle when it joined. That DC
+    sent it no action, because the record is removed from every member's CIB before a node's first action
+    (`crmd.dc.node_admission`). Two checks rule out that a later DC sent it one:
 
-    - All current members last served that same term, and its DC is among them. So none of them was a later DC.
-    - All lost nodes are held back. A DC among them has no running resource to move, and cannot start one until it has
-      fenced this partition's nodes, which its CIB shows as members.
+    - All current members last followed the same DC in the same term, and that DC is among them. So none of them was a
+      later DC.
+
+    - All lost nodes are recorded as barred. A DC among them has no running resource to move. It cannot start one until
+      it has fenced this partition's nodes, which its CIB shows as members.
     """
     silent = [
         name

@@ -62,11 +62,16 @@ class NodeRegister:
 
     @property
     def all_confirmed(self) -> bool:
-        """Whether all members have confirmed the latest node states, so that actions may be requested."""
+        """Whether all members have confirmed that they received the latest node states, so that the DC may start
+        actions.
+        """
         return self._gate.open
 
     def written(self, members: dict[str, Member], now: Milliseconds) -> None:
-        """Ask the members, except those that are leaving, to confirm the newly written node states."""
+        """Ask the members to confirm that they have received the new node states.
+
+        Members that are leaving are not asked.
+        """
         rows = self._cib.node_rows()
         self._gate.await_confirmation((name for name in members if not self._leaves(rows.get(name))), now)
 
@@ -82,7 +87,10 @@ class NodeRegister:
         return row is not None and not row.expected_member and not row.pending
 
     def on_confirmation(self, sender: str, number: int, now: Milliseconds) -> None:
-        """Handle a member's confirmation, and admit the member if it was held back and is no longer being fenced."""
+        """Handle a member's confirmation that it has received the node states.
+
+        If the member was barred from running resources during a fencing that has now ended, allow it to run them.
+        """
         if name := self._gate.on_reply(sender, number):
             self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
             self._execution.abort(f"the fencing of {name} has ended and the node is responding", now)
@@ -104,13 +112,16 @@ class NodeRegister:
         self._gate.remove_member(sender)
 
     def on_fencer_status(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
-        """Store a member's new fencer status, and act on it if node states have been `recorded` in this term."""
+        """Store a member's new fencer status.
+
+        Act on it only if `recorded` is true, meaning that this DC has already written the node states to the CIB.
+        """
         over = self._resets.update(sender, fencing)
         if recorded:
             self._resets_changed(over, now)
 
     def _resets_changed(self, over: Iterable[str], now: Milliseconds) -> None:
-        """Act on a change in the fencers' status. `over` lists the nodes whose latest incarnation was fenced."""
+        """React when a fencing operation starts or ends on any member. `over` lists the nodes that are now fenced."""
         for name in over:
             if self._may_run_something(name):
                 self._learn_down(name, now)
@@ -122,7 +133,7 @@ class NodeRegister:
         self._execution.fencings.resets_changed(now)
 
     def _release_silent(self, now: Milliseconds) -> None:
-        """Unblock resource starts for each lost idle node that a fence device is no longer acting on."""
+        """Allow resource starts again once the fencing of a node that was lost while running no resources has ended."""
         for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
             self._silent.remove(name)
             self._execution.abort(f"the fencing of {name} has ended", now)
@@ -142,13 +153,16 @@ class NodeRegister:
             self._execution.fencings.known_down(name, "off", incarnation, now)
 
     def reset_by_tool(self, name: str, now: Milliseconds) -> None:
-        """Hold back a healthy member because an administrator has requested its fencing."""
+        """Bar a healthy member from receiving resources, because an administrator has requested its fencing."""
         if self._join.joined(name) and not self._gate.holds(name):
             self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
             self._execution.abort(f"fencing of {name} was requested", now)
 
     def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
-        """Hold a member back and return the CIB updates. `is_known` means that its resources are already recorded."""
+        """Bar a member from receiving resources while it is being fenced, and return the CIB updates that record this.
+
+        `is_known` means that its resources are already recorded.
+        """
         text = f"no resources will be started on {name} until its pending fencing has finished"
         self._outbox.note("notice", "join.held", text, node=name)
         self._gate.hold(name)
@@ -158,15 +172,15 @@ class NodeRegister:
 
     @property
     def unprobed(self) -> list[str]:
-        """The held members that have been neither probed nor fenced. No resource may start while there are any.
+        """The members that await fencing and have not been probed. No resource may start while there are any.
 
-        The scheduler treats such a member as down if it is idle. Otherwise it restarts resources that run elsewhere,
-        and between the stop and the start a resource could be active on the unprobed member alone.
+        The scheduler treats such a member as down if it is idle. Otherwise the scheduler restarts resources that run
+        elsewhere, and between the stop and the start a resource could be active only on the unprobed member.
         """
         return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
 
     def held_resources(self) -> set[Busy]:
-        """Return the resources on members that are being fenced, and on the remote nodes that those members connect.
+        """Return the resources on members that are being fenced, and on remote nodes connected through those members.
 
         They keep running, but cannot be moved until the fencing ends. Unless the scheduler omits them, it treats them
         as unavailable and stops the resources that depend on them.
@@ -182,14 +196,19 @@ class NodeRegister:
 
     @property
     def advice(self) -> Notices:
-        """Status notices for the members that are held back by a pending fencing."""
+        """Cluster status messages about the members that may not run resources until their pending fencing
+        has ended.
+        """
         return {
             f"{name} cannot start resources until its pending fencing has finished.": state_topic(name)
             for name in self._gate.held
         }
 
     def probed(self) -> tuple[str, ...]:
-        """Return the members on which all resources are probed, which excludes held members and those shutting down."""
+        """Return the members on which all resources are probed.
+
+        Members that await fencing or are shutting down are excluded.
+        """
         rows = self._cib.node_rows().items()
         staying = [name for name, row in rows if self._join.joined(name) and row.expected_member and not row.pending]
         return tuple(name for name in staying if SHUTDOWN not in self._cib.transient(name))
@@ -202,7 +221,10 @@ class NodeRegister:
             self._outbox.write(Upkeep("record the highest node ID"), requests)
 
     def quorum(self, quorum: Quorum) -> None:
-        """Record a change of quorum, and admit the members that were waiting for quorum."""
+        """Record a change of quorum.
+
+        Members that had to stay idle without quorum may run resources once it is gained.
+        """
         requests = self._cib.dc(self._me, quorum.quorate)
         for name, row in self._cib.node_rows().items():
             if quorum.quorate and row.pending and self._join.joined(name) and not self._gate.holds(name):
@@ -321,7 +343,7 @@ class NodeRegister:
     def _is_new_incarnation(self, member: Member, row: NodeRow | None) -> bool:
         """Return whether the node has restarted since its transient attributes were written, which makes them obsolete.
 
-        A node that returned before it was recorded as gone is recognised by its generation.
+        If the node came back before the CIB recorded it as down, its new generation number reveals the restart.
         """
         if row is None or not row.in_ccm:
             return True
@@ -340,7 +362,7 @@ class NodeRegister:
 def _without_shutdown(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
     """Return a member's attributes without `shutdown`, which the join request reports separately.
 
-    A member whose previous join was interrupted reports the attributes of its last incarnation. A stale `shutdown`
+    A member whose previous join was interrupted reports attributes from before its restart. A stale `shutdown`
     attribute would shut it down again as soon as it joined.
     """
     return {name: value for name, value in attributes if name != SHUTDOWN}

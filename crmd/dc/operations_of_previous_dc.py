@@ -25,7 +25,7 @@ class _Adopted(NamedTuple):
 
 
 class InheritedOperations:
-    """The operations in flight that the DC inherited from joining nodes.
+    """The operations that were already running on nodes when they joined this DC.
 
     They are matched by node, transition key and resource, because operations that a node starts itself share one key.
     """
@@ -39,12 +39,12 @@ class InheritedOperations:
         return bool(self._open)
 
     def under_way(self) -> list[InFlightOperation]:
-        """Return all inherited operations that are still in flight."""
+        """Return the operations that began before their node joined this DC and are still running."""
         return [each.what for each in self._open]
 
     @property
     def busy(self) -> frozenset[Busy]:
-        """The resources that have an inherited operation in flight."""
+        """The resources with a running operation that began before its node joined this DC."""
         return frozenset(
             Busy(what.operation.resource, node)
             for what, _ in self._open
@@ -53,11 +53,11 @@ class InheritedOperations:
 
     @property
     def newest(self) -> Milliseconds:
-        """The start time of the most recent inherited operation."""
+        """The latest start time of the operations that were already running when their node joined this DC."""
         return max((each.what.since for each in self._open), default=Milliseconds(0))
 
     def adopt(self, node: str, found: Iterable[InFlightOperation], now: Milliseconds) -> None:
-        """Replace a node's inherited operations with those that it reported when joining."""
+        """Track the running operations that a node reported when it joined, replacing any that it reported earlier."""
         self.drop(node)
         for what in found:
             operation = what.operation

@@ -24,7 +24,10 @@ class JoinRecorded(msgspec.Struct, frozen=True, tag=True):
 
 
 class ResultsRecorded(msgspec.Struct, frozen=True, tag=True):
-    """Identifies a CIB write that records a node's operation results, and carries their verdicts."""
+    """Identifies a CIB write that records a node's operation results.
+
+    It also holds each result's classification, such as expected or failed.
+    """
 
     node: str
     judged: tuple[tuple[Finished, Judgement], ...]
@@ -61,7 +64,7 @@ class PrivateWritten(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodesEntered(msgspec.Struct, frozen=True, tag=True):
-    """Identifies a CIB write that adds the voters and the DC's version to the configuration.
+    """Identifies a CIB write that adds the voting nodes and `dc-version` to the configuration.
 
     It is applied before later writes, but the DC does not wait for it to reach the disks.
     """
@@ -82,7 +85,7 @@ Purpose = (
 
 
 class Write(msgspec.Struct, frozen=True, tag=True):
-    """Write to the CIB. The result is returned together with `purpose`."""
+    """A request from the DC to write to the CIB. `purpose` is returned with the result, to identify the write."""
 
     purpose: Purpose
     requests: tuple[Request, ...]
@@ -127,11 +130,11 @@ class Happened(msgspec.Struct, frozen=True, tag=True):
 
 
 class AskOwnTable(msgspec.Struct, frozen=True, tag=True):
-    """Request the local executor's full resource table, for the DC's own join."""
+    """Asks the local executor for the state of all its resources, which the DC needs for its own node's join."""
 
 
 class TakeRole(msgspec.Struct, frozen=True, tag=True):
-    """Give the local replica the DC role, with `members` as its followers."""
+    """Makes the local CIB replica the authoritative one, from which `members` replicate."""
 
     members: tuple[str, ...]
 
@@ -148,8 +151,14 @@ DcEffect = Write | AskSchedule | FenceTarget | FenceForTool | Happened | AskOwnT
 
 
 class DcOutbox(Outbox[DcEffect]):
-    """The pending effects of one DC term. They are discarded when the term ends."""
+    """The queue of messages, CIB writes and other effects that the DC has requested.
+
+    It is discarded when this node's term as DC ends.
+    """
 
     def write(self, purpose: Purpose, requests: list[Request], *, force: bool = False) -> None:
-        """Queue a CIB write. An empty write is queued too, so that its purpose still receives a result."""
+        """Queue a CIB write.
+
+        A write without requests is queued too, so that the component waiting for it gets a result.
+        """
         self.put(Write(purpose, tuple(requests), force))

@@ -48,6 +48,9 @@ def pending_updates(cib: CibView, under_way: Iterable[InFlightOperation], now: M
 
 
 def under_way_since(cib: CibView, node: str, operation: Operation, now: Milliseconds) -> Milliseconds:
-    """Return an inherited operation's start time from its pending entry in the CIB, or `now` if it has none."""
+    """Return when an operation that an earlier DC requested began, according to its "pending" entry in the CIB.
+
+    Return `now` if there is no such entry.
+    """
     entry = cib.pending_entry(node, operation.resource, operation.transition_key)
     return now if entry is None else Milliseconds(now - max(0, cib.wall - entry.last_rc_change) * 1000)

@@ -47,7 +47,10 @@ class PrivateChanges:
     # members
 
     def gather(self) -> tuple[PrivateSet, ...]:
-        """Merge the newest attribute sets of the joining members, and return all sets for the join acknowledgement."""
+        """Merge the private node attributes that joining members reported, keeping the newest for each node.
+
+        Return the private attributes of all nodes, to be sent in the join acknowledgement.
+        """
         joining = (entry.request for entry in self._join.members if entry.phase is JoinPhase.REQUESTED)
         self._broadcast(
             self._kept.merge(each for request in joining if request is not None for each in request.private)
@@ -55,9 +58,10 @@ class PrivateChanges:
         return self._kept.sets
 
     def recorded(self) -> None:
-        """Move private attributes into or out of the CIB after a join, so that every member can read them.
+        """Decide after a join where private attributes are kept, and move them there.
 
-        A member without a responding controller is ignored, because its tools cannot read attributes anyway.
+        They are kept in the CIB while any member runs a release that cannot replicate them separately. A member without
+        a responding controller is ignored, because its tools cannot read attributes anyway.
         """
         requests = [entry.request for entry in self._join.members if entry.request is not None]
         self._in_cib = any(PRIVATE_ATTRIBUTES not in request.knows for request in requests)
@@ -108,7 +112,10 @@ class PrivateChanges:
     # changes
 
     def submit(self, origin: str, number: int, request: UpdateAttribute) -> None:
-        """Queue an attribute change that a member forwarded. Only the first join of the term delays it."""
+        """Queue an attribute change that a member forwarded.
+
+        It waits for the first join after this DC's election, but not for later joins.
+        """
         self._waiting.append((origin, number, request))
         self._process_queue()
 
@@ -163,10 +170,10 @@ class PrivateChanges:
         self._process_queue()
 
     def others_changed(self, changes: list[Change]) -> list[Change]:
-        """Return the external CIB changes that do not concern private attributes.
+        """Filter the CIB changes that the DC did not make itself, dropping those to private attributes.
 
-        Older members do not mark their private attributes. While one is present, any attribute that cannot affect
-        scheduling is treated as private, so that it does not abort the transition.
+        Members that run an older release do not mark their attributes as private. While such a member is present, any
+        attribute that cannot affect scheduling is treated as private, so that it does not abort the transition.
         """
         public = [change for change in changes if not self._is_private(change)]
         if self._in_cib is False and len(public) < len(changes):

@@ -41,7 +41,7 @@ class FailureOffsets(msgspec.Struct, frozen=True):
 
 
 def judge(result: Finished, transition: Transition | None, uuid: str, offsets: FailureOffsets) -> Judgement:
-    """Judge a result against the transition in progress.
+    """Determine how an operation result affects the current transition and the resource's fail count.
 
     Source: Pacemaker's rules for unexpected results and fail counts.
     """

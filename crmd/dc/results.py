@@ -36,7 +36,7 @@ RESULTS_PER_TURN = 24
 
 
 class ResultHandler(Protocol):
-    """The part of `Execution` that classifies operation results and acts on them."""
+    """The interface for classifying operation results and applying them to transitions. `Execution` implements it."""
 
     def judge(self, node: str, result: Finished) -> Judgement:
         """Classify a result against the transition that requested it."""
@@ -108,10 +108,11 @@ class ResultIntake:
         )
 
     def missed(self, node: str, results: tuple[Finished, ...], table: ResourceTable | None) -> None:
-        """Write the unacknowledged results of a joining member, and count their failures.
+        """Write the operation results of a joining member that no DC has recorded, and update the fail counts.
 
-        Two kinds of results only change the fail count. A result older than the member's resource table would overwrite
-        a newer one. A resource in an unknown state must have no history, so that it is probed.
+        Two kinds of result update only the fail count, not the history. A result older than the member's reported
+        resource state would overwrite a newer result. A resource in an unknown state must have no history, so that it
+        is probed.
         """
         newest, unknown = newest_calls(table), unknown_resources(table)
         fresh = self._fresh(node, results)
@@ -139,9 +140,10 @@ class ResultIntake:
     def _write(
         self, node: str, results: tuple[Finished, ...], past: tuple[Finished, ...], has_single: Callable[[str], bool]
     ) -> None:
-        """Write results to the CIB, without history entries for those in `past`.
+        """Write operation results to the CIB.
 
-        See `recordable_results` for `has_single`.
+        The results in `past` get no history entry. `has_single` returns whether a resource's history has a
+        non-recurring result, without which monitor results are not written (see `recordable_results`).
         """
         requests = []
         past += tuple(result for result in results if result.outdated)

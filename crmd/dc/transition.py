@@ -34,7 +34,7 @@ ACTION_TIMER = Timer(TimerOwner.DC, "action")
 
 
 class Fire(msgspec.Struct, frozen=True, tag=True):
-    """Effect: do this action now. `key` is its transition key."""
+    """Asks the DC to start this action of the transition now. `key` is the action's transition key."""
 
     action: Action
     key: str
@@ -63,7 +63,10 @@ class Progress(Enum):
 
 
 class Transition:
-    """The execution of one transition graph. An action leaves WAITING once, after all its inputs are confirmed."""
+    """The execution of one transition graph.
+
+    Each action starts at most once, and only after all the actions that it depends on have succeeded.
+    """
 
     def __init__(
         self,
@@ -74,7 +77,10 @@ class Transition:
         load: Load | None = None,
         node_action_limit: int = 0,
     ) -> None:
-        """Prepare the graph for execution. `load` is shared by all transitions, so that limits apply to their total."""
+        """Prepare a transition graph for execution.
+
+        `load` counts the running actions of all transitions, so that concurrency limits apply to their total.
+        """
         self._jobs_max = jobs_max(node_action_limit)
         self._outbox = outbox
         self._load = load if load is not None else Load()
@@ -121,7 +127,7 @@ class Transition:
 
     @property
     def in_flight(self) -> tuple[Action, ...]:
-        """The actions that were fired and have no result, in the order of firing."""
+        """The actions that have started but have no result yet, in the order in which they started."""
         return tuple(self._actions[identity] for identity in self._in_flight)
 
     def in_flight_since(self, action: Action) -> Milliseconds:
@@ -153,7 +159,10 @@ class Transition:
 
     @property
     def withheld(self) -> frozenset[Busy]:
-        """The resources that other transitions must not touch while this one is aborted or detached."""
+        """The resources that newer transitions must not act on, because this transition may still act on them.
+
+        The set is empty unless this transition was aborted or continues in the background (see `detach`).
+        """
         if self.aborted:
             return self.busy or frozenset()
         return self.detached or frozenset()
@@ -178,7 +187,10 @@ class Transition:
         return f"{action.id}:{self.number}:{expected_rc(action)}:{self._uuid}"
 
     def start(self, now: Milliseconds) -> None:
-        """Start the actions that have no inputs. Call this once. Results then drive the transition."""
+        """Start the actions that depend on no other action.
+
+        Call this once. The remaining actions start as results arrive.
+        """
         self._begun = True
         self._advance(now)
 
@@ -188,7 +200,10 @@ class Transition:
             self._advance(now)
 
     def confirm(self, identity: int, now: Milliseconds) -> None:
-        """Mark an action in flight as successful and start its dependents. Other actions are ignored."""
+        """Mark a running action as successful, and start the actions that waited for it.
+
+        Do nothing if the action is not running.
+        """
         if self._progress.get(identity) is Progress.IN_FLIGHT:
             self._remove_in_flight(identity)
             self._settle(identity)
@@ -215,10 +230,10 @@ class Transition:
         self._advance(now)
 
     def detach(self) -> bool:
-        """Detach the transition, so that it continues while other resources are scheduled, and return whether that
-        worked.
+        """Let this transition continue in the background while the scheduler plans for other resources.
 
-        It must be running, and all its unfinished actions must be resource operations.
+        Return False if that is not possible. The transition must be running, and all its unfinished actions must be
+        resource operations.
         """
         if self._begun and not self.aborted:
             self.detached = self.busy

@@ -27,7 +27,7 @@ NAMED_ACTIONS_MAX = 3
 
 
 class Repetition:
-    """Compares each transition with the previous one and computes the backoff for repetitions."""
+    """Detects when a transition repeats the previous one, and computes how long to wait before trying again."""
 
     def __init__(self) -> None:
         self._last: frozenset[str] = frozenset()
@@ -44,7 +44,7 @@ class Repetition:
         """The end of the backoff, or 0 if there is none."""
 
     def on_external_event(self) -> None:
-        """Reset the backoff after an event that the last transition did not cause."""
+        """Reset the delay between repeated transitions, after an event that the last transition did not cause."""
         self._quiet = False
         self.until = Milliseconds(0)
 
@@ -77,7 +77,10 @@ class Repetition:
 
     @property
     def reason(self) -> str:
-        """A description of the repeating actions, or an empty string. Released tools match its opening words."""
+        """A description of the actions that successive transitions keep repeating, or an empty string.
+
+        Do not change its opening words, because tools from earlier releases match them.
+        """
         if not self.until:
             return ""
         named = sorted(self._last, key=lambda name: (name not in self._why, name))

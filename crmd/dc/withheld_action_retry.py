@@ -18,7 +18,10 @@ MAX_DELAY_MS = 60_000
 
 
 class WithheldActions:
-    """The actions withheld from the last transition. While there are any, a timer or a scheduler run is pending."""
+    """The planned actions that the DC removed from the last transition because they were not safe yet.
+
+    While there are any, a retry timer or a scheduler run is always pending.
+    """
 
     def __init__(self, outbox: DcOutbox) -> None:
         self._outbox = outbox
@@ -27,7 +30,10 @@ class WithheldActions:
         self._is_partial = False
 
     def decided(self, planned: Graph, allowed: Graph, now: Milliseconds, *, partial: bool) -> None:
-        """Set or cancel the retry timer after a scheduler run. `partial` means that the run excluded some resources."""
+        """After a scheduler run, set the retry timer if any planned actions were not allowed, or else cancel it.
+
+        `partial` means that the run excluded some resources.
+        """
         was_withholding = self._actions or self._is_partial
         self._actions, self._is_partial = [], partial
         if allowed is not planned:
@@ -40,10 +46,13 @@ class WithheldActions:
             self._outbox.cancel(WITHHELD_TIMER)
 
     def expired(self) -> None:
-        """Double the delay after WITHHELD_TIMER has fired, because some waits last for hours."""
+        """Double the interval at which blocked actions are retried, because some stay blocked for hours.
+
+        Call this when WITHHELD_TIMER fires.
+        """
         self._delay_ms = min(2 * self._delay_ms, MAX_DELAY_MS)
 
     def may_include_probe(self, node: str) -> bool:
-        """Return whether a probe on this node may have been withheld."""
+        """Return whether the actions that were removed from the last transition may include a probe on this node."""
         probes = (each for each in self._actions if each.task == "monitor" and not interval_ms(each))
         return self._is_partial or any(each.node_name == node for each in probes)

@@ -19,7 +19,7 @@ _FAILURES = (Code.OPERATION_FAILED, Code.MULTIPLY_ACTIVE)
 
 
 class OpenIncidents:
-    """The incidents that have not ended, and the interruptions whose cause is still to be traced."""
+    """Holds the incidents that have not ended, and the service interruptions whose cause has not been found yet."""
 
     def __init__(self, node: str, incidents: list[Incident]) -> None:
         self._node = node
@@ -45,13 +45,19 @@ class OpenIncidents:
         return incident
 
     def begin_untraced(self, interruption: Interruption) -> Incident:
-        """Open an incident for a stop. `resolve` supplies its cause later."""
+        """Open an incident for a resource that stopped for a reason that is not known yet.
+
+        `resolve` adds the cause later.
+        """
         incident = self.begin(interruption.until, Occurrence(Code.PENDING))
         self.untraced.append((interruption, incident))
         return incident
 
     def add(self, incident: Incident | None, at: int, event: Occurrence, *, is_planned: bool = False) -> Incident:
-        """Add a step to an incident, or open an incident with it."""
+        """Add an event to an incident's timeline.
+
+        If no incident is given, open a new one that begins with the event.
+        """
         if incident is None:
             incident = self.begin(at, event)
         else:
@@ -65,7 +71,10 @@ class OpenIncidents:
         self._last_at[id(incident)] = max(at, self._last_at.get(id(incident), 0))
 
     def resolve(self, incident: Incident, cause: Cause | None) -> Incident:
-        """Record a traced cause. Returns the incident that now has the steps and outages of the given one."""
+        """Record the cause that was found for an incident, and return the resulting incident.
+
+        The timeline and outages may be merged into another incident with that cause, which is then the one returned.
+        """
         if cause is not None and incident.outages and incident.code == Code.PENDING:
             incident.outages[0].stop = cause.stop
         target = self._with_cause(cause) if cause is not None else None

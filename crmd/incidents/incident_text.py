@@ -28,12 +28,14 @@ _TEMPLATES: dict[str, str] = {
 
 
 def step_of(at: int, event: Occurrence) -> Step:
-    """Return a step with its text, which released versions require."""
+    """Build an entry for an incident's timeline. It includes the display text, because earlier releases require it."""
     return Step(at, describe(event), event=event)
 
 
 def describe(event: Occurrence) -> str:
-    """Return the text for an occurrence, or an empty string if its code is not known."""
+    """Return the display text for an event in an incident's timeline, or an empty string if the event code is
+    unknown.
+    """
     node, detail, objects = event.node, _optional(" ({})", event.detail), ", ".join(event.objects)
     match event.code:
         case Code.OPERATION_FAILED:

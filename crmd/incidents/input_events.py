@@ -67,7 +67,7 @@ class NodeLost(Struct, frozen=True):
 
     @property
     def event(self) -> Occurrence:
-        """The description of the loss."""
+        """The loss of the node, as an event for an incident's timeline."""
         return Occurrence(Code.NODE_LOST, self.node, value=None if self.why else SILENT, detail=self.why)
 
 
@@ -118,7 +118,7 @@ class PeersRan(Struct, frozen=True):
 
 
 class DrillChanged(Struct, frozen=True):
-    """A live drill started, or ended if `mark` is None."""
+    """A live failure drill has started or ended. `mark` describes the drill, and is None if it has ended."""
 
     at: int
     mark: running_drill_record.DrillMark | None
@@ -128,7 +128,9 @@ Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | NodeJoine
 
 
 def fact_from_result(result: Result) -> OperationEnded:
-    """Convert an operation result that the scheduler process found in a CIB patch into an observation."""
+    """Convert an operation result, which the scheduler process found in a CIB patch, into input for incident
+    detection.
+    """
     entry = result.entry
     latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
     began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
@@ -158,7 +160,10 @@ class FactCollector:
         self._drill: running_drill_record.DrillMark | None = None
 
     def facts(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
-        """Yield the observations in an event and its effects. `now` is the time `at` on the monotonic clock."""
+        """Yield the membership, fencing and drill changes that a controller event and its effects reveal.
+
+        `at` and `now` are the same moment on the wall clock and the monotonic clock.
+        """
         if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
             yield from self._from_view(event.message, document, at, now)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
@@ -230,7 +235,10 @@ class FactCollector:
 
 
 def _was_released(document: Document, node: str) -> bool:
-    """Return whether the DC has confirmed a node's shutdown. The next view can overtake its leave announcement."""
+    """Return whether the CIB shows that the DC has approved a node's clean shutdown.
+
+    This check is needed because the new membership can arrive before the node's own announcement that it is leaving.
+    """
     rows = (row for row in node_states(document) if row.uname == node)
     return any(row.in_ccm and row.expected == "down" and row.join != "pending" for row in rows)
 

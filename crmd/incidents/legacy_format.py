@@ -32,7 +32,11 @@ _PATTERNS: dict[str, dict[str, str]] = {
 
 
 def bring_up_to_date(incidents: Iterable[Incident]) -> None:
-    """Give steps without a code their code and fields, and render each step in today's wording."""
+    """Convert stored incidents to the current format.
+
+    Timeline entries that have only text are parsed into an event code and fields. The text of every entry is then
+    regenerated in the current wording.
+    """
     for incident in incidents:
         for step in incident.steps:
             if not step.event.code:

@@ -35,7 +35,7 @@ class NodeLosses:
             self._drills[mark.node] = Occurrence(Code.DRILL, mark.node, task=mark.kind, user=mark.user)
 
     def with_drill(self, cause: Cause) -> Cause:
-        """Name the drill as the cause, if the drill made the change."""
+        """Return an incident's cause, attributed to the running live drill if the drill made the change."""
         drill = self._drills.get(cause.event.node)
         if not cause.by_drill or drill is None or (cause.event.code == Code.SHUTDOWN and drill.task != "stop"):
             return cause
@@ -54,7 +54,7 @@ class NodeLosses:
         self._fencing.setdefault(fact.node, fact)
 
     def lost(self, fact: NodeLost) -> Incident | None:
-        """Return the incident of a node's loss, or None if the loss only confirms a recorded fencing."""
+        """Return the incident that a node's loss belongs to, or None if the node's fencing was already recorded."""
         node = fact.node
         if node in self.loss_expected:
             self.loss_expected.discard(node)

@@ -38,7 +38,7 @@ LATE_MS = 2000
 
 
 class UnfinishedIncidents(Struct):
-    """The incident state that is saved for the node's next controller."""
+    """The open incidents and related state, saved so that they survive a restart of the controller."""
 
     since: int
     """When this node began recording incidents."""
@@ -50,7 +50,7 @@ class IncidentBuilder:
     """Builds incidents and outages from observations. A service has at most one open outage."""
 
     def __init__(self, node: str, kept: UnfinishedIncidents, alive_at: int) -> None:
-        """Resume from the saved state `kept`.
+        """Create the incident builder, resuming from the saved state `kept`.
 
         `alive_at` is when the previous controller was last known to be running.
         """
@@ -102,7 +102,10 @@ class IncidentBuilder:
 
     @property
     def untraced(self) -> tuple[Interruption, ...]:
-        """The interruptions whose causes `traced` expects. No incident ends before they are supplied."""
+        """The service interruptions whose cause is not known yet.
+
+        No incident ends until their causes have been passed to `traced`.
+        """
         return tuple(each for each, _ in self._incidents.untraced)
 
     @property
@@ -112,7 +115,7 @@ class IncidentBuilder:
 
     @property
     def unfinished(self) -> UnfinishedIncidents:
-        """The state to save for the node's next controller."""
+        """The open incidents and related state to save, so that they survive a restart of the controller."""
         assumed = self._unwatched | self._suspect_since
         served = [name for name, each in self._services.items() if each.is_served or name in assumed]
         return UnfinishedIncidents(self._since, served, self.open)
@@ -127,7 +130,10 @@ class IncidentBuilder:
         is_idle: bool,
         quorate: bool,
     ) -> list[Incident]:
-        """Apply the facts since `changed_at` and the service states at time `at`. Return the incidents that ended."""
+        """Update the incidents from the events observed since `changed_at` and the service states at time `at`.
+
+        Return the incidents that ended.
+        """
         self._is_idle, self._changed_at = is_idle, changed_at
         self._learn(each for each in services if each.name not in self._services or not self._services[each.name].parts)
         for fact in sorted(facts, key=lambda fact: fact.at):
@@ -211,7 +217,9 @@ class IncidentBuilder:
                 self._operation(fact)
 
     def _is_aftermath(self, fact: NodeLost) -> bool:
-        """Return whether a guest is recorded as down after a fault that this node did not observe."""
+        """Return whether a guest node's loss is only the consequence of an earlier fault that this node did not
+        observe.
+        """
         is_observed = fact.node in self._incidents.of_node or any(fact.node in each for each in self._places.values())
         return fact.is_guest and fact.was_fenced and not is_observed
 
@@ -286,7 +294,11 @@ class IncidentBuilder:
             self._incidents.touch(incident, fact.at)
 
     def _failed(self, fact: OperationEnded, name: str, fault: Occurrence) -> Incident:
-        """Add a fault to the incident of the service's outage, of its last failure there, or of its node's loss."""
+        """Add a resource failure to the related incident, and return that incident.
+
+        In order of preference, this is the incident of the service's current outage, of its last failure on the same
+        node, or of that node's loss. If there is none, a new incident is opened.
+        """
         node = fact.guest or fact.node
         place = name, "" if fault.code == Code.MULTIPLY_ACTIVE else node
         incident = self._open_outages[name][0] if name in self._open_outages else self._incidents.of_failure.get(place)
@@ -309,7 +321,7 @@ class IncidentBuilder:
     # service reports
 
     def _compare(self, service: Service, at: int) -> None:
-        """Apply the reported state of a service where the facts have left something out."""
+        """Open or close a service's outage to match its current state, in case the observed events missed a change."""
         name = service.name
         if service.state == "off":
             self._switched_off(name, at)
@@ -410,7 +422,10 @@ class IncidentBuilder:
             incident.services.append(name)
 
     def _open_unobserved_outage(self, name: str, part: ServicePart, since: int, at: int) -> None:
-        """Open an outage for a part that stopped between two times without a recorded result."""
+        """Open an outage for a service, one of whose resources stopped without a recorded operation result.
+
+        The resource stopped at some time between `since` and `at`.
+        """
         if name not in self._open_outages:
             since = self._suspect_since.get(name, since)
             node = min(self._places.get(part.name, ()), default=self._last_nodes.get(part.name, ""))
@@ -434,7 +449,11 @@ class IncidentBuilder:
 
 
 def _fault(fact: OperationEnded, part: ServicePart, places: set[str]) -> Occurrence | None:
-    """Return the fault that a result reveals, given the nodes on which the part was running."""
+    """Return the fault that an operation result reveals, or None.
+
+    `places` holds the nodes on which the resource was known to be running, so that a probe can reveal an unexpected
+    stop or a second active instance.
+    """
     if fact.has_failed:
         return fact.failure
     if fact.task != "probe":

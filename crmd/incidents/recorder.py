@@ -41,7 +41,10 @@ class IncidentRecorder:
         """The last answer to a `Look`."""
 
     def observe(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
-        """Record an event and its effects, and return whether a `Look` is due. `now` is `at` on the monotonic clock."""
+        """Record a controller event and its effects, and return whether the service states should now be queried.
+
+        `at` and `now` are the same moment on the wall clock and the monotonic clock.
+        """
         before, self._document = len(self._facts), document
         self._facts += self._collector.facts(event, effects, document, at, now)
         is_due = len(self._facts) > before
@@ -68,7 +71,10 @@ class IncidentRecorder:
         return Look(at // 1000)
 
     def apply_states(self, chronicle: IncidentBuilder, seen: Seen | None) -> list[Incident] | None:
-        """Apply the reported service states. Return the incidents that ended, or None if the report is unusable."""
+        """Update the incidents from the service states that the scheduler process returned.
+
+        Return the incidents that ended, or None if its reply is unusable.
+        """
         assert self._asked is not None
         state, at, changed_at, count = self._asked
         if seen is None or seen.trouble:
@@ -83,7 +89,10 @@ class IncidentRecorder:
         return ended
 
     def trace(self, chronicle: IncidentBuilder) -> Trace | None:
-        """Return the next request for causes. Returns None if none is wanted, or if tracing could delay a failover."""
+        """Return a request for the scheduler process to find the causes of service interruptions.
+
+        Return None if all causes are known, or if the search could delay a failover.
+        """
         if self.state is None or self.seen is None or not chronicle.untraced:
             return None
         may_delay = chronicle.is_recovering or bool(self._facts) or len(self.seen.services) > SMALL
@@ -91,6 +100,9 @@ class IncidentRecorder:
 
 
 def _matters(patch: Patch) -> bool:
-    """Return False if only transient attributes changed. Any consequence of that has its own patches."""
+    """Return whether a CIB patch can affect incidents.
+
+    A patch that changes only transient attributes cannot, because any consequences arrive in later patches.
+    """
     paths = [change.path for change in patch.changes if change.path != "/cib"]
     return not paths or not all("/transient_attributes" in path for path in paths)

@@ -84,7 +84,7 @@ class Incident(Struct, omit_defaults=True):
 
     @property
     def code(self) -> str:
-        """The code of the cause."""
+        """The event code of the incident's cause."""
         return self.steps[0].event.code
 
 
@@ -146,7 +146,7 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
 
 
 def _covers(one: Incident, outage: Outage, now: int) -> bool:
-    """Return whether the incident has an outage of the same service that overlaps the confirmed part of `outage`."""
+    """Return whether the incident has an outage of the same service during the time when `outage` was certain."""
     return any(
         each.service == outage.service
         and max(each.well_at, outage.down_at) <= min(each.back_at or now, outage.back_at) + _MARGIN_MS

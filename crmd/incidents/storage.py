@@ -57,7 +57,7 @@ class IncidentFiles:
             return None, 0
 
     def keep(self, ended: Sequence[bytes], unfinished: bytes | None) -> None:
-        """Append the ended incidents and save the open ones, or raise `OSError`.
+        """Append the ended incidents to the incident file and save the open ones, or raise `OSError`.
 
         If `unfinished` is None, only the file's timestamp is updated, to record that this node is running.
         """

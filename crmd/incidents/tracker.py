@@ -32,7 +32,7 @@ Ask = Callable[[Look | Trace], Awaitable[Seen | None]]
 
 
 class IncidentTracker:
-    """The I/O shell that drives `IncidentRecorder` in the daemon."""
+    """Runs `IncidentRecorder` inside the daemon, and performs its scheduler queries, file I/O and alerts."""
 
     def __init__(
         self,
@@ -43,9 +43,9 @@ class IncidentTracker:
         tell: Callable[[list[AlertEvent]], None],
         note: Callable[[Note], None],
     ) -> None:
-        """Create the tracker.
+        """Create the incident tracker.
 
-        `look` queries the scheduler about the current CIB and returns None if it is unavailable.
+        `look` queries the scheduler process about the current CIB, and returns None if that process is unavailable.
         """
         self._node = node
         self._files = files
@@ -139,9 +139,9 @@ class IncidentTracker:
             self._send_alerts([service_event(each, state) for each in changed])
 
     async def _keep(self, ended: list[bytes], chronicle: IncidentBuilder | None) -> None:
-        """Save the ended and open incidents.
+        """Save the ended and open incidents to disk.
 
-        `chronicle` is None before the first report, and the files are then kept.
+        Do nothing if `chronicle` is None, which it is until the service states are first known.
         """
         if chronicle is None:
             return

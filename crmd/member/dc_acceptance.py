@@ -19,7 +19,7 @@ class OfferVerdict(Enum):
 
 
 class AcceptedDc:
-    """The DC that this node has accepted. Invariant: at most one DC is ever accepted per view and round."""
+    """The DC that this node has accepted. At most one DC is ever accepted for each membership and election round."""
 
     def __init__(self) -> None:
         self.term: Term = NO_TERM
@@ -29,7 +29,7 @@ class AcceptedDc:
         self._newest: Term = NO_TERM
 
     def offered(self, term: Term) -> OfferVerdict:
-        """Accept or refuse a join offer. An accepted term replaces the current one."""
+        """Accept or refuse a DC's join offer. If it is accepted, that DC replaces the current one."""
         if self.term == term:
             self.serving = False
             return OfferVerdict.AGAIN
@@ -40,15 +40,18 @@ class AcceptedDc:
         return OfferVerdict.ACCEPT
 
     def obeys(self, term: Term) -> bool:
-        """Return whether action requests from this term are accepted."""
+        """Return whether this node accepts action requests from the DC that `term` identifies."""
         return self.serving and term == self.term
 
     def forget(self) -> None:
-        """Drop the current DC. Future offers must still be newer than every term accepted so far."""
+        """Stop following the current DC.
+
+        A future join offer must still come from a later election than any accepted so far.
+        """
         self.term = NO_TERM
         self.serving = False
 
     @property
     def newest(self) -> Term:
-        """The latest term ever accepted."""
+        """The latest DC term that this node has ever accepted, even if it no longer follows that DC."""
         return self._newest

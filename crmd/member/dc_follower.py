@@ -51,7 +51,10 @@ CLOCK_SAMPLES = 3
 
 
 class LetGo(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node may shut down. The action request `key` is answered when it leaves."""
+    """Signals that the DC has allowed this node to shut down.
+
+    `key` identifies the DC's shutdown action, which the node confirms when it leaves.
+    """
 
     dc: str
     key: str
@@ -60,7 +63,10 @@ class LetGo(msgspec.Struct, frozen=True, tag=True):
 
 
 class Follower:
-    """Follows the accepted DC. An action request runs only if the join is complete and its term matches exactly."""
+    """Joins the elected DC and carries out its action requests on this node.
+
+    A request runs only if the join is complete and the request comes from exactly the DC term that this node joined.
+    """
 
     def __init__(
         self,
@@ -146,7 +152,9 @@ class Follower:
         return verdict
 
     def refuse(self, sender: str, term: Term, what: str) -> None:
-        """Reject a message from an outdated DC, and send it the newest accepted term."""
+        """Reject a message from an outdated DC, and tell that DC about the newer DC term that this node has
+        accepted.
+        """
         newest = self._accepted_dc.newest
         self._outbox.note(
             "warning",
@@ -159,7 +167,7 @@ class Follower:
         self._outbox.send(sender, Refuse(term, newest))
 
     def accept_oneself(self, term: Term) -> bool:
-        """Accept this node as DC. Return False if a DC of this or a later round was already accepted."""
+        """Accept this node as DC. Return False if a DC from this or a later election round was already accepted."""
         if self._accepted_dc.offered(term) is not OfferVerdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
@@ -187,13 +195,13 @@ class Follower:
             self._node.greet()
 
     def on_resource_table(self, table: ResourceTable, stopping: bool) -> None:
-        """Send the join request that was waiting for lrmd's resource table."""
+        """Send the join request to the DC, now that lrmd has reported the state of the local resources."""
         offer, self._pending = self._pending, None
         if offer is not None:
             self._outbox.send(offer.term.dc, self.request(offer.term, table, stopping))
 
     def wait_for_table(self, term: Term) -> None:
-        """Request lrmd's resource table for this node's own join as the DC of `term`."""
+        """Ask lrmd for the state of the local resources, which this node needs to complete its own join as DC."""
         self._pending = Offer(term, self._incarnation, NO_TERM)
         self._node.greet()
 
@@ -231,7 +239,10 @@ class Follower:
         )
 
     def _is_held(self) -> bool:
-        """Return whether the last DC held this node back for fencing, so that it was not part of that quorum."""
+        """Return whether the last DC barred this node from running resources because it was about to be fenced.
+
+        Such a node does not count as having been part of that DC's quorate partition.
+        """
         row = self._cib.node_row(self._me)
         return row is not None and row.held
 
@@ -239,10 +250,10 @@ class Follower:
         return self._cib.point()
 
     def acknowledged(self, term: Term, private: tuple[PrivateSet, ...] | None = None) -> bool:
-        """Handle the DC's join acknowledgement, and return whether the replica should now follow that DC.
+        """Handle the DC's join acknowledgement, and return whether to start replicating the CIB from that DC.
 
-        The acknowledgement is ignored while a newer offer from the same DC is unanswered. The DC sends another one
-        after that answer, and only the last confirmation is valid.
+        The acknowledgement is ignored if this node has yet to answer a newer join offer from the same DC. The DC
+        acknowledges again after that answer, and only the last confirmation is valid.
         """
         if term != self.term or self._pending is not None:
             return False
@@ -252,12 +263,18 @@ class Follower:
         return True
 
     def private_changed(self, message: PrivateChanged) -> None:
-        """Apply a DC's private attribute update. Between terms it is still accepted, and is passed to the next DC."""
+        """Apply an update of private attributes from a DC.
+
+        The update is accepted even while this node has no DC, and is then passed on to the next DC.
+        """
         if self.term in (message.term, NO_TERM):
             self.private.merge(message.sets)
 
     def in_step(self, view: int, round_: int) -> bool:
-        """Return whether the replica's synchronisation in this view and round completes the join."""
+        """Handle the local CIB becoming synchronised with a DC's, and return whether that completes this node's join.
+
+        It does if the membership view and election round are those of the DC that acknowledged the join.
+        """
         if not self._acknowledged or (view, round_) != (self.term.view, self.term.round):
             return False
         self._acknowledged = False
@@ -269,7 +286,7 @@ class Follower:
         self._outbox.send(self.term.dc, JoinConfirm(self.term))
 
     def serve_oneself(self, *, quorate: bool) -> None:
-        """Start accepting action requests without sending a confirmation, as the DC's own node does."""
+        """Complete the join on the DC's own node: start accepting action requests, without sending a confirmation."""
         self._accepted_dc.serving = True
         self.served = self.term
         self._served_told_first = self.term if self._dc_tells_first else NO_TERM
@@ -290,7 +307,7 @@ class Follower:
     # DC liveness
 
     def restart_silence_timer(self, now: Milliseconds) -> None:
-        """Restart the timeout for a silent DC."""
+        """Restart the timer that detects when the DC has stopped sending messages."""
         if self.term.dc and self.term.dc != self._me:
             self._outbox.timer(SILENCE_TIMER, now + _SILENT_BEATS * self._beat_ms)
 

@@ -102,7 +102,7 @@ class _Round:
 
 
 class Election:
-    """One controller's part in DC elections. The round number only increases within a view."""
+    """One controller's part in DC elections. The round number never decreases until the membership changes."""
 
     def __init__(
         self, outbox: Outbox[ElectionEffect], me: str, incarnation: int, started: Milliseconds, vote_bound_ms: int
@@ -133,7 +133,7 @@ class Election:
 
     @property
     def round(self) -> int:
-        """The current election round, or 0 outside a view."""
+        """The current election round, or 0 if this node is not a cluster member."""
         return self._round
 
     @property
@@ -147,12 +147,12 @@ class Election:
         return self._count.overdue if self._count is not None else ()
 
     def view(self, number: int, members: tuple[str, ...], up: dict[str, bool], now: Milliseconds) -> None:
-        """Start round 1 for a new view. `up` indicates which members have a running controller."""
+        """Start election round 1 for a new membership. `up` indicates which members have a running controller."""
         self._view, self._members, self._up = number, members, dict(up)
         self._decide(self._begin(1, "view", now))
 
     def leave(self) -> None:
-        """Abandon the election because this node has left its view."""
+        """Abandon the election because this node has dropped out of the membership."""
         self._view, self._round, self._members = 0, 0, ()
         self._end()
 
@@ -162,7 +162,10 @@ class Election:
             self._decide(self._begin(max(self._round, beyond) + 1, reason, now))
 
     def accept(self, round_: int, now: Milliseconds) -> None:
-        """End the election because a DC of this round made an offer. A later round is entered without voting."""
+        """End the election because the winner of round `round_` has sent a join offer.
+
+        If that round is later than this node's, advance to it without voting.
+        """
         if round_ > self._round:
             self._round = round_
             self._outbox.put(RoundBegan(round_, "received a join offer for a later DC election round"))
@@ -181,7 +184,9 @@ class Election:
         self._decide(count)
 
     def received(self, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """Handle a vote, a collector's request for votes, or a collector's result."""
+        """Handle an election message: a vote, or the vote-counting member's request for votes or announcement of the
+        winner.
+        """
         if vote.view != self._view or sender not in self._members:
             return
         self._up[sender] = True
@@ -206,7 +211,9 @@ class Election:
         self._decide(count)
 
     def expired(self, now: Milliseconds) -> None:
-        """Handle the vote timeout: try the next collector, keep waiting, or elect with the votes received."""
+        """Handle an election timeout: ask another member to count the votes, keep waiting, or decide with the votes so
+        far.
+        """
         if (count := self._count) is None:
             return
         if count.collector not in (ALL, self._me):
@@ -240,7 +247,7 @@ class Election:
         return count
 
     def _try_next_collector(self, count: _Round, now: Milliseconds) -> None:
-        """Send the vote to the next collector, or broadcast it if none is left."""
+        """Send this node's vote to the next member in line to count the votes, or to all members if none is left."""
         if count.collector and count.collector not in count.votes:
             count.passed_over.add(count.collector)
             count.overdue = (count.collector,)
@@ -260,7 +267,9 @@ class Election:
         return replace(count.votes[self._me], collector=count.collector, awaited=awaited)
 
     def _answer(self, count: _Round, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """Send this node's vote to any member that is counting, even if it is not this node's collector."""
+        """Reply with this node's vote to a member that is counting votes, even if this node chose another member to
+        count.
+        """
         follows = count.collector not in (ALL, self._me)
         if follows and vote.collector == self._me:
             self._vote_to(count, self._me, now)
@@ -285,7 +294,10 @@ class Election:
         return [name for name in self._running() if name not in count.votes]
 
     def _decide(self, count: _Round) -> None:
-        """Elect a winner if all votes have arrived, except those of collectors that already timed out."""
+        """Elect a winner if all votes have arrived.
+
+        Members that already timed out when asked to count the votes are not waited for.
+        """
         if count.passed_over.issuperset(self._missing(count)):
             self._elect(count)
 

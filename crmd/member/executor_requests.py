@@ -31,7 +31,7 @@ from lrmd.messages import (
 
 
 class Ending(Enum):
-    """The further processing that an operation result needs."""
+    """How an operation result must be handled: only reported to the DC, or recorded in the CIB."""
 
     ANSWERED = "the result is reported to the DC and not recorded in the operation history"
     HISTORY = "the operation result must be recorded in the CIB"
@@ -65,7 +65,10 @@ class ExecutorRequests:
         return self._last
 
     def greeted(self) -> None:
-        """Record that `Hello` was sent. Its reply accounts for all requests that were sent before it."""
+        """Record that `Hello` was sent to lrmd.
+
+        The resource state in lrmd's reply reflects all requests sent before it.
+        """
         self._greetings.append(self._last)
 
     def executor_gone(self) -> None:
@@ -117,9 +120,9 @@ class ExecutorRequests:
         self._outbox.put(TellDc(OrderDone(key, outcome, reason)))
 
     def _request_of(self, result: Finished) -> int:
-        """Return the number of the request that a result answers, or 0.
+        """Return the number of the lrmd request that an operation result answers, or 0 if there is none.
 
-        A restarted lrmd knows only the transition key.
+        After a restart of lrmd, a result can only be matched by its transition key.
         """
         if result.request in self._open:
             return result.request
@@ -143,7 +146,8 @@ class ExecutorRequests:
             self._answer(entry.key, "failed" if answer.error else "done", answer.error)
 
     def table(self, table: ResourceTable) -> None:
-        """Reconcile the pending requests with lrmd's resource table, and fail those that never reached it.
+        """Compare the pending requests with the state that lrmd reported, and fail the requests that lrmd never
+        received.
 
         A restarted lrmd reports the operations that its predecessor began, either as results or as in flight. Requests
         sent after the matching `Hello` may still be in transit and are kept.

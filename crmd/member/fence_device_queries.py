@@ -29,7 +29,10 @@ class _Open:
 
 
 class DeviceQueries:
-    """The open queries. Most devices accept one session at a time, so no query occupies one during a fencing."""
+    """Runs clients' queries of fence devices.
+
+    Most devices accept one session at a time, so no query may use a device while a node is being fenced.
+    """
 
     def __init__(self, outbox: Outbox[Never], me: str, cib: CibView, open_orders: ExecutorRequests) -> None:
         self._outbox = outbox
@@ -40,7 +43,10 @@ class DeviceQueries:
         self._resets: tuple[str, ...] = ()
 
     def submit(self, event: ClientAsked, request: QueryDevices, now: Milliseconds, *, has_executor: bool) -> None:
-        """Start a query. It requires the same permission as a fencing test."""
+        """Start a client's query of the fence devices.
+
+        The user needs the same permission as for a fence device test.
+        """
         document = self._cib.document
         entry = _Open(event, device_query(document, request.question, request.name, max(0, request.timeout_ms)))
         self._open.append(entry)
@@ -52,7 +58,7 @@ class DeviceQueries:
             self._run(entry, entry.query.begin(now))
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
-        """Handle the result of an agent call. Return False if it belongs to no query."""
+        """Handle the result of a fence agent call. Return False if the call was not made for a device query."""
         for entry in self._open:
             if (event := entry.agents.ran(answer, self._cib.wall)) is not None:
                 del entry.running[answer.request]
@@ -67,7 +73,7 @@ class DeviceQueries:
             self._run(entry, [])
 
     def executor_gone(self) -> None:
-        """Fail all queries, because their agents have died with lrmd."""
+        """Fail all fence device queries, because lrmd has died and their agents with it."""
         for entry in list(self._open):
             self._fail(entry, exit_codes.TRY_AGAIN, f"lrmd on {self._me} ended during the query. Try again.")
 

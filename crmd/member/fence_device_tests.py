@@ -53,7 +53,10 @@ class FencingChecks:
     def submit(
         self, sender: str, number: int, request: CheckFencing, resets: tuple[str, ...], now: Milliseconds
     ) -> None:
-        """Start or join a test for a member, or send it the last result. `resets` lists the nodes being fenced."""
+        """Handle a member's request for a fence device test.
+
+        Start a test, share the one in progress, or reply with the last result. `resets` lists the nodes being fenced.
+        """
         if request.last:
             self._outbox.send(sender, ForwardAnswer(number, self._last()))
             return
@@ -66,7 +69,7 @@ class FencingChecks:
             self._begin(now)
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
-        """Handle the result of an agent call. Return False if it does not belong to a test."""
+        """Handle the result of a fence agent call. Return False if the call was not made for a fence device test."""
         event = self._agents.ran(answer, self._cib.wall)
         if event is None:
             return False
@@ -76,7 +79,7 @@ class FencingChecks:
         return True
 
     def yield_to_fencing(self, resets: tuple[str, ...]) -> None:
-        """Abort the test if any node is being fenced, so that it does not occupy a device."""
+        """Abort the fence device test if any node is being fenced, so that the test does not occupy a device."""
         if not resets or not (self._waiting or self._checkup):
             return
         for run in self._checkup.open_runs if self._checkup is not None else ():
@@ -91,7 +94,7 @@ class FencingChecks:
         return self._connected
 
     def executor_connected(self) -> None:
-        """Allow tests to run now that lrmd is connected."""
+        """Allow fence device tests to run now that lrmd is connected."""
         self._connected = True
 
     def executor_gone(self) -> None:
@@ -131,7 +134,7 @@ class FencingChecks:
         self._reply(FencingChecked(0, self._me, self._answers, self._checked_at))
 
     def _last(self) -> FencingChecked:
-        """Return the last result, without the answers of devices that have been changed or removed since."""
+        """Return the last fence device test result, omitting devices that have since been changed or removed."""
         same = {each.id for each in devices_of(self._cib.document, concurrent=True).devices if each in self._devices}
         if not self._nodes.issuperset(fenceable_nodes(self._cib.document)):
             # No device was tested for the new node. Known failures stay visible.

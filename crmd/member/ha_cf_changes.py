@@ -13,7 +13,10 @@ from heartbeat.file_changes import FilesTaken
 
 
 class LocalFiles:
-    """Tracks pending file changes, so that each result goes only to the DC term that requested it."""
+    """Tracks this node's pending changes to ha.cf and authkeys.
+
+    Each result is sent only if the DC that requested the change is still in the same term.
+    """
 
     def __init__(self, outbox: Outbox[Never]) -> None:
         self._outbox = outbox
@@ -28,7 +31,7 @@ class LocalFiles:
         self._outbox.put(ToHeartbeat(replace(order.take, number=self._last)))
 
     def on_result(self, answer: FilesTaken, term: Term, disk_failure: str = "") -> None:
-        """Send the result of a file change to the DC, if the current `term` requested it.
+        """Send the result of a change to ha.cf or authkeys to the DC, if it was requested in the current DC `term`.
 
         `disk_failure` is the last error in writing the CIB, which is more informative than the free space check.
         """
@@ -39,5 +42,7 @@ class LocalFiles:
             self._outbox.send(term.dc, FilesAnswer(term, replace(answer, number=number)))
 
     def messaging_died(self) -> None:
-        """Discard the pending changes, which the dead heartbeat daemon will never answer."""
+        """Discard the pending changes to ha.cf and authkeys, because the heartbeat daemon died and will never answer
+        them.
+        """
         self._orders.clear()

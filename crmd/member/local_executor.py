@@ -29,7 +29,7 @@ from lrmd.messages import (
 
 
 class TableHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: lrmd reported its full resource table."""
+    """Signals that lrmd has reported the state of all its resources."""
 
     table: ResourceTable
 

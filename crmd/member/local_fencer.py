@@ -128,8 +128,8 @@ class LocalFencer:
     def members(self, names: tuple[str, ...], incarnations: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
         """Pass a new membership to the fencer.
 
-        `incarnations` holds each node's last known generation. `asks` allows requesting the fencing history from all
-        members.
+        `incarnations` holds each node's last known generation number, which changes when it restarts. If `asks` is
+        true, the fencer may request the fencing history from all members.
         """
         self._past.members_changed({name: incarnations.get(name, 0) for name in names}, self._instant(now))
         self._dispatch(FencerMembers(names, tuple(incarnations.items()), asks), now)
@@ -144,10 +144,10 @@ class LocalFencer:
         self._update_self_fencing(now)
 
     def _update_self_fencing(self, now: Milliseconds) -> None:
-        """Pass the self-fencing nodes to the fencer, except those that stopped and left resources running.
+        """Tell the fencer which nodes can be relied on to reset themselves with a watchdog.
 
-        Their watchdogs are disarmed even if their leave announcement was lost. Their mark was written before they
-        stopped.
+        Nodes that shut down and left resources running are excluded, because their watchdogs are disarmed. They record
+        that in the CIB before they stop, so it is known even if their leave announcement was lost.
         """
         marked = [mark.node for mark in self._cib.left_running()] if self._own_resets else []
         self._dispatch(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
@@ -158,7 +158,9 @@ class LocalFencer:
         return self._fencer.resets
 
     def known(self, incarnations: dict[str, int]) -> FencingHere:
-        """Return the fencer's status for the DC: its pending targets and the nodes whose last incarnation is fenced."""
+        """Return the local fencer's status for the DC: the nodes being fenced, and those fenced since they last
+        started.
+        """
         ended = (
             (name, incarnation)
             for name, incarnation in self._ended.items()

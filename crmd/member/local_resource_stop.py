@@ -27,14 +27,14 @@ LOCAL_STOP_KEY = "0:0:0:stopped-by-its-own-node"
 
 
 def local_stamp(node: str) -> OrderStamp:
-    """Return the stamp for a request that the node makes itself. lrmd accepts it only for stops, even outside
-    a view.
+    """Return the stand-in for a DC term that marks an lrmd request as made by this node itself. lrmd accepts such
+    requests only for stops, but does so even when the node is not a cluster member.
     """
     return OrderStamp(view=0, round=0, dc=node, transition=0)
 
 
 class EverythingStopped(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the local stop of resources has finished."""
+    """Signals that this node has finished stopping its resources on its own, without a DC."""
 
     failed: tuple[str, ...]
     """The resources that could not be stopped."""
@@ -186,8 +186,8 @@ class LocalStop:
     def begin(self, reason: str, leave: frozenset[str] | None = None) -> None:
         """Start stopping all local resources, unless that is already in progress.
 
-        Pass `leave` only if the other nodes will learn which resources remain. Those resources are not stopped, and a
-        failed stop then does not reset the node.
+        `leave` names resources to leave running. Pass it only if the other nodes will learn which resources remain,
+        because a failed stop then does not reset the node.
         """
         if self._active:
             return

@@ -18,7 +18,7 @@ NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
 
 
 class KnownMembership:
-    """The controller's current membership information. Invariant: there is no quorum without a view."""
+    """The controller's current membership and quorum information. A node that is not a member never has quorum."""
 
     def __init__(self) -> None:
         self.settings = NO_CLUSTER
@@ -46,11 +46,11 @@ class KnownMembership:
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The members of the view."""
+        """The names of the current cluster members."""
         return self.view.names if self.view is not None else ()
 
     def last_seen(self, name: str) -> int:
-        """Return a node's generation in the last view that contained it, or 0 if it was never seen."""
+        """Return the generation (incarnation number) with which a node was last a member, or 0 if it never was."""
         return self.generations.get(name, 0)
 
     def controllers_up(self) -> dict[str, bool]:
@@ -79,9 +79,10 @@ class KnownMembership:
         return max(self._together_since, self._without.get(name, self._together_since))
 
     def _update_exclusion_times(self, message: ViewInstalled, now: Milliseconds) -> None:
-        """Update how long absent nodes have been excluded.
+        """Update the time since which each absent node has been outside this partition.
 
-        A new member resets this, as it may just have been with them.
+        The times restart when a member joins, because that member may just have been in a partition with the absent
+        nodes.
         """
         before = () if self.view is None else self.view.members
         newcomer = any(one not in before or one.name in message.lost for one in message.view.members)
@@ -96,9 +97,10 @@ class KnownMembership:
     def installed(
         self, message: ViewInstalled, now: Milliseconds, *, fencing: bool, voters: tuple[str, ...] = ()
     ) -> None:
-        """Store a new view. Without fencing, lost nodes get `stop-grace` to stop their resources.
+        """Store a new membership.
 
-        If this node had no quorum, all missing `voters` get it too, because they may have had quorum until now.
+        Without fencing, lost nodes are given the `stop-grace` period to stop their resources. If this node had no
+        quorum, all missing `voters` get that period too, because they may have had quorum until now.
         """
         unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
@@ -134,7 +136,7 @@ def _others_self_fence(quorum: Quorum) -> bool:
 
 
 def describe_view(message: ViewInstalled) -> str:
-    """Describe a view for the log, such as `membership 3: n1, n2; lost n3`."""
+    """Describe a membership for the log, such as `membership 3: n1, n2; lost n3`."""
     parts = [f"membership {message.view.number}: {', '.join(message.view.names)}"]
     parts += [f"{word} {', '.join(names)}" for word, names in (("lost", message.lost), ("left", message.left)) if names]
     return "; ".join(parts)

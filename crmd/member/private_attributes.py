@@ -23,9 +23,9 @@ DELETED_MAX, DELETED_NAME_MAX = 4096, 256
 
 
 class PrivateAttributes:
-    """The private attribute sets by node.
+    """The private attributes of all nodes, which are replicated in memory instead of through the CIB.
 
-    Each belongs to the node's current incarnation, or to none if it is absent.
+    A node's attributes are valid only until it joins, leaves or restarts.
     """
 
     def __init__(self) -> None:
@@ -35,7 +35,10 @@ class PrivateAttributes:
 
     @property
     def sets(self) -> tuple[PrivateSet, ...]:
-        """All attribute sets, including empty ones, which supersede older copies on other nodes."""
+        """The private attributes of each node.
+
+        Empty attribute sets are included, because they must replace older copies on other nodes.
+        """
         return tuple(self._sets.values())
 
     @property
@@ -71,7 +74,10 @@ class PrivateAttributes:
         return dict(self._sets[node].values) if node in self._sets else {}
 
     def has_counted(self, node: str, request: tuple[str, int]) -> bool:
-        """Return whether an increment, identified by member and request number, was already applied."""
+        """Return whether a request to increment a private attribute was already applied.
+
+        The request is identified by its member and request number.
+        """
         return node in self._sets and request in self._sets[node].counted
 
     def view(self, members: Iterable[Member]) -> None:

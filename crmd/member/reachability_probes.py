@@ -25,7 +25,10 @@ class _Ping:
 
 
 class Pings:
-    """The pings in progress. Each is repeated until the node answers or time runs out. Only success is reported."""
+    """This member's pings of remote nodes.
+
+    Each is repeated until the node answers or time runs out. Only success is reported.
+    """
 
     def __init__(self, outbox: Outbox[Never], numbers: Iterator[int]) -> None:
         self._outbox = outbox
@@ -33,7 +36,7 @@ class Pings:
         self._open: dict[str, _Ping] = {}
 
     def start(self, question: TryToReach, now: Milliseconds) -> None:
-        """Start or extend a ping at the DC's request."""
+        """Start pinging a remote node at the DC's request, or extend the deadline of the ping in progress."""
         ping = self._open.get(question.node)
         if ping is None:
             dialer = Dialer(self._outbox, self._numbers, question.node, question.address)
@@ -44,7 +47,10 @@ class Pings:
         self.advance(now)
 
     def on_link_event(self, event: FromLink | LinkEnded, now: Milliseconds) -> bool:
-        """Handle an event of a link. Return False if the link does not belong to a ping."""
+        """Handle a remote node's message or disconnection.
+
+        Return False if that connection was not opened for a ping.
+        """
         node = event.link.node
         ping = self._open.get(node)
         if ping is None or ping.dialer.link != event.link:

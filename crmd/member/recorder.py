@@ -47,7 +47,7 @@ class Recorder:
         self._outbox.timer(RESEND_TIMER, now + self._resend_ms)
 
     def recorded(self, keys: Iterable[ResultKey]) -> None:
-        """Discard the results that the DC has acknowledged, and release them in lrmd."""
+        """Discard the operation results that the DC has recorded, and tell lrmd that it need not keep them either."""
         closed = [key for key in keys if self._open.pop(key, None) is not None]
         still_open = {key.call_id for key in self._open}
         for key in closed:
@@ -57,6 +57,6 @@ class Recorder:
             self._outbox.cancel(RESEND_TIMER)
 
     def expired(self, now: Milliseconds) -> None:
-        """Resend all unacknowledged results."""
+        """Resend to the DC all operation results that it has not acknowledged."""
         if self._open:
             self._send(self.unrecorded(), now)

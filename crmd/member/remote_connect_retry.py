@@ -19,7 +19,10 @@ class Dialer:
     """Opens and retries the link to one remote node. It has at most one link at a time."""
 
     def __init__(self, outbox: Outbox[Never], numbers: Iterator[int], node: str, address: MachineAddress) -> None:
-        """Create the dialer. `numbers` yields unique link IDs."""
+        """Create the object that connects to one remote node, with retries.
+
+        `numbers` yields a unique ID for each attempt.
+        """
         self._outbox = outbox
         self._numbers = numbers
         self._node = node
@@ -32,7 +35,10 @@ class Dialer:
         """The reason why the last attempt failed."""
 
     def attempt(self, first: MemberToMachine, until: int) -> None:
-        """Open a new link and send `first` on it. The attempt times out at `until`."""
+        """Start a new attempt to connect to the remote node, with `first` as the first message.
+
+        The attempt times out at `until`.
+        """
         if self.link is not None:
             self.trouble = ""
         self.close()

@@ -19,7 +19,10 @@ _TRAITS = AgentTraits(restart_parameters=("addr", "port", "server"))
 
 
 class ConnectionHistories:
-    """Creates the results of connection operations, and keeps the latest of each kind for the next join."""
+    """Keeps the operation history of this member's remote connection resources.
+
+    It creates their results, and keeps the latest of each kind to report when this node next joins a DC.
+    """
 
     def __init__(self, cib: CibView, recorder: Recorder) -> None:
         self._cib = cib

@@ -101,7 +101,10 @@ class _Connection:
 
 
 class Connections:
-    """This member's remote node connections. Each one, except a bundle's, has either a link or a search in progress."""
+    """Runs the connection resources for remote nodes on this member.
+
+    Each is always either connected or trying to connect, except that a bundle's needs no network connection.
+    """
 
     def __init__(
         self,
@@ -113,7 +116,7 @@ class Connections:
         numbers: Iterator[int],
         serves: Callable[[], bool],
     ) -> None:
-        """Create the component.
+        """Create the manager of this member's remote node connections.
 
         `numbers` yields link IDs, and `serves` returns whether the DC supports remote nodes.
         """
@@ -140,7 +143,10 @@ class Connections:
         return tuple(each.operation for each in self._held.values() if each.starting)
 
     def joined(self, now: Milliseconds) -> None:
-        """After joining a DC, request each connected node's state and extend the searches that are in progress."""
+        """After this member has joined a DC, ask each connected remote node to report its state again.
+
+        Connection attempts that are still in progress get more time.
+        """
         for connection in self._held.values():
             if (search := connection.search) is not None:
                 search.until, search.asked = max(search.until, now + min(search.for_ms, self._silence_ms)), False
@@ -195,9 +201,10 @@ class Connections:
         self.histories.ended(operation, OcfExit.OK if stands or action != "monitor" else OcfExit.NOT_RUNNING, now)
 
     def _is_hosted(self, probe: Operation) -> bool:
-        """Return whether a bundle node is recorded as up on this member, or a probe found its container running here.
+        """Return whether a bundle node runs on this member, according to the CIB or a probe of its container.
 
-        Its connection needs no link, so it is reported as running. In maintenance mode nothing would start it again.
+        If so, its connection resource is reported as running, since it needs no network connection. If it were reported
+        as stopped, nothing would start it again in maintenance mode.
         """
         state, container = state_of(self._cib, probe.resource), probe.meta["CRM_meta_container"]
         if state.in_ccm and state.host:
@@ -239,7 +246,11 @@ class Connections:
         return ConnectionEnd.RELEASED if is_owner else ConnectionEnd.GIVEN_UP
 
     def relay(self, order: ToRemote) -> None:
-        """Relay a message from the DC to a remote node. Without a link it is dropped, as `Sought` has warned the DC."""
+        """Relay a message from the DC to a remote node.
+
+        If the link is down, the message is dropped. The DC has already been told (with `Sought`) that messages may be
+        lost.
+        """
         connection = self._held.get(order.node)
         if connection is not None and connection.search is None:
             connection.dialer.send(Ordered(order.join, order.message))
@@ -282,10 +293,10 @@ class Connections:
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
 
     def _extend_other_deadlines(self, now: Milliseconds) -> None:
-        """Extend the deadlines of the other starting connections after one has succeeded.
+        """Give the other pending connections to remote nodes more time, after one has succeeded.
 
-        With many connections, the later ones are only waiting for their turn. Probes by other members would add load,
-        and a busy member would get healthy nodes fenced.
+        When many connections start at once, the later ones are only waiting for their turn. Timing out would make other
+        members probe those nodes, which adds load, and healthy nodes could be fenced only because this member is busy.
         """
         for each in self._held.values():
             if (search := each.search) is not None and each.starting and not (each.dialer.trouble or search.asked):
@@ -347,7 +358,11 @@ class Connections:
             search.passed_on, search.until = True, max(search.until, now + self._beat_ms)
 
     def advance(self, now: Milliseconds) -> None:
-        """Advance each search by retrying, asking other members or giving up, and set `SEARCH_TIMER`."""
+        """Take the next step for each remote node that is not connected: retry, ask other members to ping it, or give
+        up.
+
+        Then set `SEARCH_TIMER` for the following step.
+        """
         due = []
         for name, connection in list(self._held.items()):
             if (search := connection.search) is None:

@@ -87,7 +87,7 @@ class NodeRow(msgspec.Struct, frozen=True):
 
     @property
     def held(self) -> bool:
-        """Whether the node is idle and held back because of a pending fencing."""
+        """Whether the node runs no resources and may receive none, because it is about to be fenced."""
         return self.pending and not self.in_ccm and bool(self.online)
 
 
@@ -188,7 +188,7 @@ class CibView:
         return any(not entry.interval_ms for entry in self.history(name, resource))
 
     def is_same(self, name: str, result: Finished) -> bool:
-        """Whether exactly this result is recorded."""
+        """Return whether a node's operation history in the CIB contains exactly this result."""
         return any(
             (entry.call_id, entry.rc, entry.status, entry.last_rc_change)
             == (result.call_id, result.exit_code, int(result.status), result.changed_at)
@@ -414,7 +414,7 @@ class CibView:
     # writing: nodes
 
     def left_running(self) -> tuple[LeftRunningMark, ...]:
-        """Return the marks of the resources that stopped nodes left running."""
+        """Return the CIB's records of the resources that nodes left running when they shut down."""
         return marks(nodes(self.document))
 
     def leave_running(self, name: str, resources: tuple[LeftResource, ...]) -> list[Request]:
@@ -422,12 +422,14 @@ class CibView:
         return self.set_attribute(name, LEFT_RUNNING, to_text(resources), permanent=True)
 
     def under_other_manager(self) -> dict[str, dict[str, str]]:
-        """Return the nodes that are marked as running another cluster manager, with the attributes in each mark."""
+        """Return the nodes that the CIB records as running another cluster manager, each with its saved attributes."""
         return other_cluster_manager.marked(nodes(self.document))
 
     def clear_marks(self, names: Iterable[str]) -> list[Request]:
-        """Return the requests that delete the left-running and other-manager marks of nodes whose state is
-        now known.
+        """Return the requests that delete the records that these nodes left resources running or run another cluster
+        manager.
+
+        Call this once the nodes' real state is known.
         """
         marked = {node.uname: node for node in nodes(self.document) if _MARKS & node.attributes.keys()}
         return [
@@ -446,15 +448,15 @@ class CibView:
         self.numbers.assign(self.document, (*self.voters, *members))
 
     def missing_nodes(self) -> list[Request]:
-        """Return the requests that add the missing voters to the configuration."""
+        """Return the requests that add the voting nodes that are missing from the CIB's `nodes` section."""
         listed = {node.uname for node in nodes(self.document)}
         return [add_node(self.id_of(name), name) for name in self.voters if name not in listed]
 
     def stray_states(self) -> list[Request]:
-        """Return the requests that move each node's state to the node's configured ID.
+        """Return the requests that move each `node_state` entry whose ID differs from the node's configured ID.
 
-        A member has a state before it is configured, and an administrator may then add it with any ID. Without its
-        state, the scheduler would treat a healthy node as never seen.
+        A member gets a `node_state` before it is in the `nodes` section, where an administrator may then add it with
+        any ID. If the IDs differed, the scheduler would treat a healthy node as never seen.
         """
         ids = {node.uname: node.id for node in nodes(self.document)}
         rows = [(name, row.id) for name, row in self.node_rows().items()]
@@ -479,8 +481,9 @@ class CibView:
         return [] if known or not options.watchdog_timeout_ms else [set_property(_WATCHDOG, "true")]
 
     def outdated_watchdog(self) -> list[Request]:
-        """Return the request that clears have-watchdog after watchdog fencing was disabled, as there may be
-        no device.
+        """Return the request that clears have-watchdog after watchdog fencing was disabled.
+
+        The cluster may then have no fence device at all.
         """
         options = self.options()
         known = is_true(options.values.get(_WATCHDOG, ""))
@@ -499,7 +502,7 @@ class CibView:
         return [self._present(name, join="pending")]
 
     def member_held(self, name: str, *, idle: bool) -> list[Request]:
-        """Return the request that records a member as held back by a pending fencing.
+        """Return the request that records a member as barred from receiving resources until its fencing has ended.
 
         An `idle` node is recorded as outside the membership although its controller runs. Otherwise the scheduler would
         start no resource anywhere until it had been probed on that node.
@@ -517,19 +520,20 @@ class CibView:
         return self._update(name, in_ccm=since, crmd=online, join=join, expected=expected)
 
     def member_gone(self, name: str, *, clean: bool) -> list[Request]:
-        """Return the request that records a node as absent. `clean` means that it left cleanly or never ran a resource.
+        """Return the request that records a node as no longer a member.
 
-        A held node that is not `clean` is recorded as unclean. Only the current DC can judge whether it was idle.
+        `clean` means that it left cleanly or never ran a resource. Without `clean`, even a node that was barred from
+        running resources is recorded as unclean, because only the current DC can judge whether it was really idle.
         """
         row = self.node_row(name)
         doubtful = "member" if row is not None and row.held else None
         return [self._update(name, in_ccm=0, crmd=0, join="down", expected="down" if clean else doubtful)]
 
     def controller_gone(self, name: str, *, let_go: bool) -> list[Request]:
-        """Return the request that records a member as having no controller.
+        """Return the request that records that a member's controller is not running.
 
-        The state of its resources is unknown, so the scheduler treats it as unclean, unless the DC had already `let_go`
-        of it in a shutdown.
+        The state of its resources is unknown, so the scheduler treats the node as unclean. The exception is `let_go`,
+        which means that the DC had already approved the node's shutdown.
         """
         row = self.node_row(name)
         since = row.in_ccm if row is not None and row.in_ccm else self.wall
@@ -550,7 +554,9 @@ class CibView:
         ]
 
     def has_migration_targets_to_probe(self, name: str) -> bool:
-        """Return whether `fenced` also erases histories on the targets of the node's live migrations."""
+        """Return whether recording this node as fenced also forces probes on nodes to which it was migrating
+        resources.
+        """
         return bool(live_migrations.lost_with(self, name))
 
     def unfenced(self, name: str, digests_all: str, digests_secure: str) -> list[Request]:

@@ -33,7 +33,7 @@ def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) ->
 
 
 def watchdog_devices(document: Document) -> list[Device]:
-    """Return the enabled devices that stand for the nodes' own watchdogs."""
+    """Return the enabled fence devices that represent self-fencing by watchdog."""
     return [device for device in _enabled_devices(document) if device.agent == SELF_FENCING]
 
 
@@ -44,7 +44,10 @@ def _enabled_devices(document: Document) -> list[Device]:
 
 
 def device_query(document: Document, question: Question, name: str, timeout_ms: int) -> DeviceQuery:
-    """Prepare a query. A stopped device never fences, but it can be queried by name before it is enabled."""
+    """Prepare a client's query of the fence devices.
+
+    A stopped device never fences, but it can be queried by name before it is enabled.
+    """
     if question == "devices":
         return DeviceQuery(devices_of(document, concurrent=True), question, name, timeout_ms)
     every = tuple(Device(each.id, each.type, each.parameters) for each in fencing_devices(document))

@@ -22,7 +22,10 @@ _STARTED, _PROMOTED = "Started", "Promoted"
 
 
 def from_history(document: Document, node_id: str, resource: str) -> list[Request]:
-    """Return the write that keeps the role shown by the recorded history. A failed connection is not active."""
+    """Return the CIB update that saves a resource's last known role, taken from its operation history on a node.
+
+    Nothing is saved for a failed remote connection, which cannot still be active.
+    """
     names = recorded_agent(document, node_id, resource)
     if names is None:
         return []
@@ -36,7 +39,10 @@ def from_history(document: Document, node_id: str, resource: str) -> list[Reques
 
 
 def after_lost(document: Document, node_id: str, operation: Operation) -> list[Request]:
-    """Return the write for an operation that may have run, but has no result. A connection has ended in that case."""
+    """Return the CIB update that saves the role that a resource may have after an operation whose result was lost.
+
+    Nothing is saved for a remote connection, which has ended in that case.
+    """
     if operation.agent == CONNECTION:
         return []
     role = _PROMOTED if operation.action == "promote" else _recorded_role(document, node_id, operation.resource)
@@ -46,7 +52,9 @@ def after_lost(document: Document, node_id: str, operation: Operation) -> list[R
 
 
 def from_table(document: Document, node_id: str, table: ResourceTable) -> list[Request]:
-    """Return the writes for the resources that a joining executor reports as possibly active."""
+    """Return the CIB updates that save the last known role of resources that a joining node reports as
+    possibly active.
+    """
     requests = []
     for state in unprobed(node_id, table):
         role = _recorded_role(document, node_id, state.resource) or _STARTED
@@ -55,7 +63,7 @@ def from_table(document: Document, node_id: str, table: ResourceTable) -> list[R
 
 
 def unprobed(node_id: str, table: ResourceTable) -> list[ResourceState]:
-    """Return the resources of a table that may be active, and whose state only a probe can determine."""
+    """Return the resources that an executor reports as possibly active, and whose state only a probe can determine."""
     active = set(table.active_order)
     unknown = (each for each in table.resources if each.unknown)
     return [each for each in unknown if each.resource in active or outer_name(each.resource, node_id) in active]

@@ -45,7 +45,10 @@ class Histories(Protocol):
 
 
 def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
-    """Return the requests that remove the migration entries that a result finishes. Apply them before the result."""
+    """Return the requests that delete the history entries of live migrations that this operation result concludes.
+
+    Apply them before recording the result.
+    """
     operation = result.operation
     if operation.interval_ms or operation.action == _DEPARTURE:
         return []
@@ -66,17 +69,19 @@ def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
 
 
 def _may_be_target(history: Sequence[HistoryEntryView]) -> bool:
-    """Return whether the next operation on a node can be a check for a migrated resource.
+    """Return whether a resource's history on a node suggests that the node may be the target of a live migration.
 
-    This spares an ordinary stop the search through hundreds of remote nodes. If that leaves a migration in doubt, the
-    scheduler checks the node again, and its history then says that the resource is stopped.
+    This cheap test saves an ordinary stop from searching the histories of hundreds of remote nodes. If it misses a
+    migration, the scheduler checks the node again. By then the history shows the resource as stopped, which passes this
+    test.
     """
     return any(each.migrate_source or _shows_stopped(each) for each in history)
 
 
 def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[Request]:
-    """Return the requests that end a node's `migrate_from`, and any `migrate_to` that its target confirms, on
-    a stop.
+    """Return the requests that clear finished live migrations from a node's history when the resource stops there.
+
+    They cover a successful `migrate_from`, and a `migrate_to` whose target has recorded the matching `migrate_from`.
     """
     requests: list[Request] = []
     for entry in before:
@@ -90,9 +95,10 @@ def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[
 
 
 def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]) -> list[Request]:
-    """Return the requests that end migrations to a target that has reported the resource's state.
+    """Return the requests that clear `migrate_to` history entries, now that the target has reported the resource's
+    state.
 
-    Only migrations whose source has since run another operation are ended.
+    An entry is cleared only if its source node has since run another operation on the resource.
     """
     requests: list[Request] = []
     for source in sources:
@@ -109,11 +115,11 @@ def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]
 
 
 def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
-    """Return the requests that erase the migration targets' histories when the source's history is deleted.
+    """Return the requests that force a probe on live migration targets when the source node's history is deleted.
 
-    An unannounced `migrate_to` is the only evidence that the target's history is outdated, so the target must be
-    probed. A target that recorded an announcement or an early stop keeps its history, because a probe could be
-    premature.
+    If the migration was not announced in the target's history, the source's `migrate_to` entry is the only evidence
+    that the resource may be on the target. The target's history is then erased, so that it is probed. A target whose
+    history shows that the resource may still arrive (see `may_arrive`) keeps it, because a probe could come too early.
     """
     departures = [entry for entry in cib.history(source, resource) if entry.operation == _DEPARTURE]
     return [request for entry in departures for request in _force_probe(cib, entry.migrate_target, entry.resource)]
@@ -131,7 +137,9 @@ def left_out(cib: Histories, result: Finished) -> list[Request]:
 
 
 def _force_probe(cib: Histories, target: str, resource: str) -> list[Request]:
-    """Return the request that forces a probe on a target whose history shows the resource as simply stopped."""
+    """Return the request that forces a probe on a migration target, if its history shows only that the resource
+    stopped.
+    """
     if target not in _hosts(cib):
         return []
     single = [each for each in cib.history(target, resource) if not each.interval_ms]
@@ -144,7 +152,8 @@ def _force_probe(cib: Histories, target: str, resource: str) -> list[Request]:
 def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
     """Return whether a node's last operation shows that the resource may still be migrating there.
 
-    That operation is a migration announcement, or a stop that could not wait for the source.
+    That operation either announced the incoming migration, or was a stop that could not wait for the source node to
+    finish.
     """
     last = max((each for each in history if not each.interval_ms), key=lambda each: each.call_id, default=None)
     return last is not None and bool(last.migrate_source) and _shows_stopped(last)
@@ -153,7 +162,7 @@ def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
 def without_finished_migrations(results: Sequence[Finished]) -> tuple[Finished, ...]:
     """Return an executor's results for one resource, oldest first, without the migrations that a later stop ended.
 
-    A `migrate_to` is dropped only if it was announced, because its target's history then records the outcome.
+    A `migrate_to` is dropped only if it was announced to the target node, whose history then records the outcome.
     """
     kept: list[Finished] = []
     seen: set[str] = set()

@@ -56,7 +56,9 @@ class NodeNumbers:
         return self._given.get(name) or self._from_ring(document, name) or name
 
     def to_keep(self, document: Document) -> list[Request]:
-        """Return the request that stores the highest ID in the configuration, if the stored value is lower."""
+        """Return the request that stores the highest assigned node ID in the configuration, if the stored value is
+        lower.
+        """
         self.observe(document)
         if self._highest <= kept_node_number(document):
             return []

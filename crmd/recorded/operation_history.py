@@ -24,13 +24,19 @@ def kept(state: ResourceState) -> tuple[Finished, ...]:
 
 
 def history_slot(result: Finished) -> Place:
-    """Return the history slot of a result."""
+    """Return the key under which an operation result replaces earlier ones.
+
+    Each recurring operation has its own key, and all non-recurring operations of a resource share one.
+    """
     operation = result.operation
     return (operation.resource, operation.action if operation.interval_ms else "", operation.interval_ms)
 
 
 def newest_calls(table: ResourceTable | None) -> dict[Place, int]:
-    """Return the highest call ID in each history slot of an executor's table."""
+    """Return the highest call ID that an executor reports for each operation.
+
+    A resource's non-recurring operations count as one (see `history_slot`).
+    """
     newest: dict[Place, int] = {}
     for state in table.resources if table is not None else ():
         for result in kept(state):
@@ -50,12 +56,12 @@ def is_superseded(result: Finished, entries: tuple[HistoryEntryView, ...]) -> bo
 
 
 def unknown_resources(table: ResourceTable | None) -> set[str]:
-    """Return the resources whose state is unknown in an executor's table."""
+    """Return the resources whose state an executor reports as unknown."""
     return {state.resource for state in table.resources if state.unknown} if table is not None else set()
 
 
 def single_results(table: ResourceTable) -> set[str]:
-    """Return the resources that have a known state and a non-recurring result in an executor's table."""
+    """Return the resources for which an executor reports a known state and a non-recurring operation result."""
     known = {
         history_slot(result)[0] for state in table.resources for result in kept(state) if not history_slot(result)[2]
     }
@@ -63,10 +69,11 @@ def single_results(table: ResourceTable) -> set[str]:
 
 
 def recordable_results(results: tuple[Finished, ...], has_single: Callable[[str], bool]) -> tuple[Finished, ...]:
-    """Return the results in a batch that may be written to the history.
+    """Return the operation results in a batch that may be written to the CIB history.
 
-    A recurring result is written only if the history also has a non-recurring one, which `has_single` checks. Otherwise
-    the history was erased because the state is unknown, and a monitor result alone would prevent the necessary probe.
+    A recurring monitor's result is written only if the resource's history also has a non-recurring result, which
+    `has_single` checks. A history without one was erased because the state is unknown, and a monitor result alone would
+    prevent the necessary probe.
     """
     known: dict[str, bool] = {}
     placed = []

@@ -23,17 +23,22 @@ from pengine.graph import PSEUDO_EVENT, Action, Graph
 
 
 def marked(nodes: Iterable[ConfiguredNode]) -> dict[str, dict[str, str]]:
-    """Return the nodes that are marked as running another cluster manager, with the attributes in each mark."""
+    """Return the nodes that the CIB records as running another cluster manager, each with its saved attributes."""
     return {node.uname: from_text(node.attributes[OTHER_MANAGER]) for node in nodes if OTHER_MANAGER in node.attributes}
 
 
 def saved_attributes(mark: Mapping[str, str]) -> dict[str, str]:
-    """Return the node attributes saved in a mark, without the mark's own metadata."""
+    """Return the node attributes that were saved in a node's `runs-other-manager` record, without the record's
+    metadata.
+    """
     return {name: value for name, value in mark.items() if name not in (LIFE, ENGINE)}
 
 
 def is_about_to_go(mark: Mapping[str, str], generation: int) -> bool:
-    """Return whether a member wrote its mark in its current incarnation, and so is about to leave."""
+    """Return whether a member is about to leave for another cluster manager.
+
+    It is if it has not restarted since it wrote its `runs-other-manager` record.
+    """
     return mark.get(LIFE) == str(generation)
 
 
@@ -45,7 +50,10 @@ def probes_only(graph: Graph) -> Graph:
 
 
 def passive_notice(marks: Mapping[str, Mapping[str, str]]) -> str:
-    """Return the status notice that explains why the cluster is passive."""
+    """Return the status message that explains why no resource is started or stopped and no node is fenced.
+
+    The reason is that some nodes run another cluster manager or cluster stack.
+    """
     listed = ", ".join(sorted(marks))
     if all(ENGINE in mark for mark in marks.values()):
         return (

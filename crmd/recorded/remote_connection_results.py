@@ -57,5 +57,8 @@ def is_of_guest(operation: Operation) -> bool:
 
 
 def is_of_bundle(operation: Operation) -> bool:
-    """Return whether the connection belongs to a bundle. It needs no link, as the host's executor runs the agents."""
+    """Return whether an operation is on a bundle's connection resource.
+
+    Such a resource needs no network connection, because the host's executor runs the agents in the container.
+    """
     return BUNDLE_HOST in operation.meta

@@ -67,7 +67,7 @@ def _up(cib: CibView, name: str, **values: str) -> Request:
 
 
 def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
-    """Return the requests that replace a remote node's history with its executor's table, if they differ."""
+    """Return the requests that replace a remote node's operation history with the one it reported, if they differ."""
     unprobed = {each.resource for each in last_known_roles.unprobed(name, table)}
     if _is_recorded(cib, name, table) and unprobed == erased_resources(cib.document, name):
         return []
@@ -75,7 +75,9 @@ def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
 
 
 def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
-    """Return whether the CIB matches the table, with no extra entries and the newest result of each operation."""
+    """Return whether the CIB has the newest result of each operation that a remote node reported, and no
+    other entries.
+    """
     entries = cib.history(name)
     recorded = {(each.resource, each.call_id, each.rc, each.status, each.last_rc_change) for each in entries}
     known = set()
@@ -103,9 +105,10 @@ def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
 
 
 def released(cib: CibView, name: str) -> list[Request]:
-    """Return the requests that record a cleanly stopped connection.
+    """Return the requests that record that a remote node's connection was stopped cleanly.
 
-    A node that shut down is absent until it answers.
+    If the node itself shut down, it is marked as absent, so that the cluster does not reconnect until the node answers
+    a ping.
     """
     state, attributes = state_of(cib, name), cib.transient(name)
     requests = [status.update_remote_state(name, in_ccm="0", absent=STOPPED_THERE if SHUTDOWN in attributes else "")]
@@ -132,7 +135,7 @@ def absent(name: str, why: str) -> list[Request]:
 
 
 def unused(name: str, why: str) -> list[Request]:
-    """Return the request that marks a remote node as absent before its first use.
+    """Return the request that keeps the cluster from connecting to or fencing a remote node that it may not use yet.
 
     A node that was never seen is not recorded as down, because resources may be running on it.
     """
@@ -153,9 +156,9 @@ def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
 
 
 def leased(cib: CibView, name: str) -> list[Request]:
-    """Return the request that records a remote node's active lease.
+    """Return the request that records that a remote node will stop its resources if it loses its connection.
 
-    A report during maintenance is stale and ignored.
+    The node's confirmation of this is ignored during maintenance mode, because it is then outdated.
     """
     state = state_of(cib, name)
     return [status.update_remote_state(name, unleased="0")] if state.unleased and not state.in_maintenance else []

@@ -66,7 +66,7 @@ def from_text(text: str) -> tuple[LeftResource, ...]:
 
 
 def marks(nodes: Iterable[ConfiguredNode]) -> tuple[LeftRunningMark, ...]:
-    """Return the left-running marks of all configured nodes."""
+    """Return the CIB's record, for each configured node, of the resources that it left running when it shut down."""
     read = (LeftRunningMark(node.uname, from_text(node.attributes.get(LEFT_RUNNING, ""))) for node in nodes)
     return tuple(mark for mark in read if mark.resources)
 
@@ -82,9 +82,10 @@ class Withheld(msgspec.Struct, frozen=True):
 def withhold(
     graph: Graph, present: tuple[LeftRunningMark, ...], cluster_size: int
 ) -> tuple[Graph, tuple[Withheld, ...]]:
-    """Remove the actions that the marks forbid, and their dependents. Return the graph and the blocked resources.
+    """Remove the starts and promotions of resources that a stopped node left running from a transition graph. Dependent
+    actions are removed too. Return the new graph and the blocked resources.
 
-    `present` holds the marks of the absent nodes, and `cluster_size` is the number of configured nodes.
+    `present` lists what each absent node left running, and `cluster_size` is the number of configured nodes.
     """
     if not present:
         return graph, ()
@@ -119,7 +120,7 @@ def activations(graph: Graph, cluster_size: int) -> list[Action]:
 
 
 def withheld_notice(withheld: tuple[Withheld, ...]) -> str:
-    """Return the status notice for resources that are blocked by a left-running mark."""
+    """Return the status message for resources that cannot start because a stopped node left them running."""
     by_node: dict[str, list[str]] = {}
     for each in withheld:
         by_node.setdefault(each.node, []).append(each.resource)

@@ -26,7 +26,10 @@ _STOPPED = (("stop", OcfExit.OK), ("monitor", OcfExit.NOT_RUNNING))
 
 
 def after_result(cib: CibView, node: str, result: Finished) -> list[Request]:
-    """Return the requests that set or clear a resource's lock. They must be written together with the result."""
+    """Return the requests that set or clear a resource's shutdown lock after an operation result.
+
+    They must be written together with the result.
+    """
     operation = result.operation
     if result.exit_code == OcfExit.UNKNOWN:
         return []
@@ -37,17 +40,17 @@ def after_result(cib: CibView, node: str, result: Finished) -> list[Request]:
 
 
 def while_pending(cib: CibView, node: str, operation: Operation) -> list[Request]:
-    """Return the request that clears a resource's lock when its start is recorded as pending."""
+    """Return the request that clears a resource's shutdown lock when its start is recorded as pending."""
     return _ended(cib, node, operation) if operation.action == "start" else []
 
 
 def locked(cib: CibView, node: str) -> tuple[str, ...]:
-    """Return the resources that are locked to a node."""
+    """Return the resources that have a shutdown lock on a node."""
     return tuple(lock.resource for lock in shutdown_locks(cib.document, cib.id_of(node)))
 
 
 def kept(cib: CibView, node: str, resource: str = "") -> list[Request]:
-    """Return the requests that restore a node's locks, or one resource's, after its history has been deleted."""
+    """Return the requests that restore shutdown locks after the history of a node, or of one resource, was deleted."""
     if not cib.options().shutdown_lock:
         return []
     node_id = cib.id_of(node)

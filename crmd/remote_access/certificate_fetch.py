@@ -25,10 +25,15 @@ def is_in_use(document: Document) -> bool:
 
 
 class AuthorityFetch:
-    """Fetches this member's missing certificate for remote nodes whenever the CIB shows that it is needed."""
+    """Fetches the certificate that this member needs to connect to remote nodes, if it is missing and any are
+    in use.
+    """
 
     def __init__(self, config: Path, note: Callable[[Note], None], command: Sequence[str] | None = None) -> None:
-        """Create the task. Tests can pass `command` to replace the process that fetches the certificate."""
+        """Create the task that fetches this member's certificate for connecting to remote nodes.
+
+        Tests can pass `command` to replace the process that fetches the certificate.
+        """
         self._own = config / DIRECTORY / MEMBER
         self._note = note
         self._command = list(command) if command is not None else child_command(entry_points.CERTIFICATE_FETCH)
@@ -36,7 +41,7 @@ class AuthorityFetch:
         self._needed = asyncio.Event()
 
     def follow(self, document: Document) -> None:
-        """Check whether the certificate is needed after a CIB change."""
+        """Check after a CIB change whether this member now needs a certificate to connect to remote nodes."""
         if document.version.configuration != self._version:
             self._version = document.version.configuration
             (self._needed.set if is_in_use(document) else self._needed.clear)()

@@ -215,7 +215,7 @@ async def _until_input_ends(work: Coroutine[None, None, None]) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Serve until standard input ends; return the exit status."""
+    """Run the remote administration proxy until standard input closes, and return the exit status."""
     follow_rotation()
     port, node = arguments
     log = NoteLog()

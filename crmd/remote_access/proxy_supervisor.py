@@ -21,7 +21,10 @@ class RemotePort:
     """Starts and stops the remote administration proxy according to `remote-tls-port`."""
 
     def __init__(self, node: str, note: Callable[[Note], None], command: Sequence[str] | None = None) -> None:
-        """Create the supervisor. Tests can pass a replacement `command`, to which the port and `node` are appended."""
+        """Create the supervisor of the remote administration proxy.
+
+        Tests can pass a replacement `command`, to which the port and `node` are appended.
+        """
         self._node = node
         self._note = note
         self._command = list(command) if command is not None else child_command(entry_points.REMOTE_ACCESS_PROXY)

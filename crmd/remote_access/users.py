@@ -76,7 +76,10 @@ class PasswordCache:
     """Caches verified passwords, so that repeated logins avoid the cost of scrypt."""
 
     def __init__(self, key: bytes) -> None:
-        """Create the cache. `key` must be random and never stored, because it protects the cached digests."""
+        """Create an empty cache of verified passwords.
+
+        `key` must be random and never stored, because it protects the cached digests.
+        """
         self._key = key
         self._seen: dict[str, tuple[Password, bytes]] = {}
 
@@ -159,7 +162,10 @@ def _without(text: str, user: str, *kinds: str) -> str:
 
 
 def _lines(text: str) -> list[tuple[str, list[str]]]:
-    """Return each line with its words. Granting and revoking access share this, so that both see the same lines."""
+    """Split the users file into lines, each paired with its words.
+
+    Parsing and editing both use this function, so that revoking access finds every line that grants it.
+    """
     lines = text.removesuffix("\n").split("\n") if text else []
     return [(f"{line}\n", line.partition("#")[0].split()) for line in lines]
 

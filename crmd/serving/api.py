@@ -107,7 +107,10 @@ class TooMuchUnread(CibError):
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class _Open:
-    """A request that the core has not answered. It counts against quotas and is audited even if its client is gone."""
+    """A client request that the controller has not answered yet.
+
+    It counts against quotas and is audited even if the client has disconnected.
+    """
 
     counted: str
     what: audit.RequestSummary
@@ -117,12 +120,12 @@ class _Open:
 
 
 class ClientApi:
-    """Serves all client connections.
+    """Serves the controller's API on all client connections.
 
-    `ask` passes a request to the core, with its user and origin. `divergences` lists the conflicting copies of the CIB.
-    `defect` receives an unexpected exception from a request, whose connection is then closed. `waiting` returns the
-    length of the core's event queue, and `messaging` queries the cluster stack. `masked` is the CIB for remote nodes
-    and containers.
+    `ask` passes a request, with its user and origin, to the controller's state machine, and `waiting` returns the
+    length of its event queue. `divergences` lists the conflicting copies of the CIB. `messaging` queries the cluster
+    stack. `defect` receives any unexpected exception from a request, whose connection is then closed. `masked` is the
+    CIB with secrets masked, for clients on remote nodes and in containers.
     """
 
     def __init__(
@@ -171,7 +174,7 @@ class ClientApi:
         return server
 
     def answer(self, client: int, reply: ClientReply) -> None:
-        """Audit the core's reply and send it to the client, if it is still connected."""
+        """Write the controller's reply to the audit log, and send it to the client if that is still connected."""
         opened = self._open.pop((client, reply.id), None)
         if opened is not None:
             opened.client.shares.answered(opened.counted)
@@ -406,7 +409,10 @@ class ClientApi:
         client.send(failed)
 
     async def _change(self, client: ToolClient, request: ApplyCib | UpdateAttribute) -> None:
-        """Pass a change to the core, limiting each user's concurrent changes so that no user can starve the others."""
+        """Pass a client's change request to the controller.
+
+        Each user's concurrent changes are limited, so that no user can starve the others.
+        """
         if client.seat.trusted:
             await self._hand_over(client, request, request.user)
             return
@@ -478,7 +484,10 @@ class ClientApi:
         return self._replica.read(Request("query"), "").count(b"<")
 
     async def _hand_over(self, client: ToolClient, request: ClientRequest, named: str = "") -> None:
-        """Pass a request to the core. `named` is the user on whose behalf a privileged client acts, if any."""
+        """Pass a client's request to the controller's state machine.
+
+        `named` is the user on whose behalf a privileged client acts, if any.
+        """
         user, asker = client.recorded_user, client.asker
         if named and not client.user and named != asker.user:
             user, asker = await subject_of(named) or named, dataclasses.replace(asker, acts_for=one_line(named))

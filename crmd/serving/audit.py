@@ -66,7 +66,7 @@ class CibChange(NamedTuple):
 
 
 class RequestSummary(NamedTuple):
-    """The effect of a request. `text` is empty for a query."""
+    """A description of what a client request does, for the audit log. `text` is empty for a query."""
 
     text: str
     changes: tuple[CibChange, ...] = ()
@@ -158,7 +158,7 @@ def _patched(change: bytes, after: bytes) -> CibChange | None:
 
 
 def _name(xml: bytes) -> tuple[str, str]:
-    """Tag and id of the first element."""
+    """Return the tag and id of the first element in an XML fragment."""
     element = _ELEMENT.search(xml)
     tag, quoted, other = ((part or b"").decode(errors="replace") for part in element.groups()) if element else ("",) * 3
     return tag, quoted or other
@@ -212,7 +212,10 @@ def tried(request: ApplyCib, asker: Requester, node: str) -> Note:
 
 
 def is_lasting(request: ClientRequest) -> bool:
-    """Return False for updates of transient attributes, which agents make constantly, and True otherwise."""
+    """Return whether a request counts as a lasting change in the audit log.
+
+    Only updates of transient attributes do not, because agents make them constantly.
+    """
     return not isinstance(request, UpdateAttribute) or request.lifetime == "forever"
 
 

@@ -87,9 +87,10 @@ class MaskedCib:
                 yield element, "value"
 
     def _is_secret_attribute(self, name: str, value: str) -> bool:
-        """Return whether a node attribute or cluster property looks secret.
+        """Return whether a node attribute or cluster property appears to hold a secret.
 
-        Agents name their state after the resource, and must be able to read `master-keydb` or `keydb_REPL_INFO`.
+        Names such as `master-keydb` or `keydb_REPL_INFO` do not count. Agents derive them from a resource's name, and
+        must be able to read them.
         """
         if _HAS_SECRET.search(value):
             return True
@@ -106,11 +107,13 @@ class MaskedCib:
         return True
 
     def limits(self, user: str) -> bool:
-        """Return True, so that subscribers never receive patches, which would reveal secrets."""
+        """Report every user as restricted, so that subscribers never receive CIB patches, which would reveal
+        secrets.
+        """
         return True
 
     def part(self, user: str) -> Part | None:
-        """Return None, because masking hides values but no elements."""
+        """Return None, meaning that no CIB elements are hidden from the user. Masking hides only values."""
         return None
 
     def version(self) -> tuple[int, int, int]:

@@ -60,9 +60,10 @@ class UserQuotas:
         self._open: Counter[str] = Counter()
 
     def enter(self, seat: ConnectionSlot, now: float) -> ConnectionSlot | None:
-        """Admit a connection and return an idle one that must be closed for it, if any.
+        """Count a new connection against its user's quota.
 
-        Raise `QuotaExceeded` if it is rejected.
+        If an idle connection must be closed to make room, return that connection. Raise `QuotaExceeded` if the new
+        connection is rejected.
         """
         leaving = self._in_the_way(seat, now)
         if leaving is not None:
@@ -110,7 +111,10 @@ class UserQuotas:
         seat.watches += 1
 
     def ask(self, seat: ConnectionSlot) -> str:
-        """Count a request, or raise `QuotaExceeded`. It counts until the returned key is passed to `answered`."""
+        """Count a pending request against its user's quota, or raise `QuotaExceeded`.
+
+        Pass the returned key to `answered` to release the quota.
+        """
         own, limited = self._open[seat.who], self._open.total() - self._open[_TRUSTED]
         if not seat.trusted and (own >= OPEN_OF_ONE_MAX or limited >= OPEN_OF_LIMITED_MAX):
             whose = "this user has" if own >= OPEN_OF_ONE_MAX else "all users together have"
@@ -127,7 +131,7 @@ class UserQuotas:
             del self._open[counted]
 
     def crowded(self, seat: ConnectionSlot) -> bool:
-        """Return whether the connection's user has too many unread bytes."""
+        """Return whether the connection's user has too many bytes of replies waiting to be read."""
         return not seat.trusted and sum(other.unread() for other in self._of(seat)) > UNREAD_OF_ONE_MAX
 
     def _of(self, seat: ConnectionSlot) -> Iterable[ConnectionSlot]:

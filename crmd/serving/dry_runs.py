@@ -16,7 +16,7 @@ _SMALL_REQUESTS_MAX = 8
 
 
 class DryRun(msgspec.Struct, frozen=True):
-    """A request, the user whose ACLs apply, and the state of the cluster."""
+    """The input for a dry run of CIB writes: the request, the user whose ACLs apply, and the state of the cluster."""
 
     request: TryWrites
     user: str
@@ -24,7 +24,10 @@ class DryRun(msgspec.Struct, frozen=True):
 
     @property
     def is_small(self) -> bool:
-        """Whether it is cheap enough for the event loop. ACLs never are, because they contain arbitrary XPath."""
+        """Whether the dry run is cheap enough to perform in the event loop.
+
+        It never is if ACLs apply, because they can contain arbitrary XPath expressions.
+        """
         writes = self.request.writes
         requests = [each for write in writes for each in write.requests]
         size = len(self.conditions.document) + sum(len(each.xml) for each in requests)
@@ -33,7 +36,10 @@ class DryRun(msgspec.Struct, frozen=True):
 
 
 def answer(job: DryRun) -> WritesTried | Failed:
-    """Return the resulting CIB as the user may read it, or the error of the first rejected write."""
+    """Perform a dry run of CIB writes.
+
+    Return the resulting CIB as the user may read it, or the error of the first rejected write.
+    """
     try:
         document, outcomes = try_writes(job.conditions, job.request.writes, job.user, validate)
         xml = read(document, Request("query"), Subject.of(job.user))

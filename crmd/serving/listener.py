@@ -71,10 +71,10 @@ class ToolConnection(unix_sockets.Connection):
         self._writer.transport.abort()
 
     async def refuse(self, rc: int, text: str, *, patient: bool) -> None:
-        """Send an error and close the connection.
+        """Send an error to the client and close the connection.
 
-        If `patient`, first read the client's request and use its ID. Closing with unread data would reset the
-        connection, and the client would not see the error. Otherwise the reply has ID 0.
+        With `patient`, first read the client's request, and reply with its ID. That avoids closing with unread data,
+        which would reset the connection before the client sees the error. Without `patient`, the reply has ID 0.
         """
         number = 0
         if patient:
@@ -243,7 +243,7 @@ class ClientAcceptor:
         self._notes.log(f"connections {who}", Note("warning", "tool.no_room", told, asker.fields))
 
     async def _look_up(self, uid: int) -> tuple[str, str]:
-        """Return `account_of` for a user, sharing one lookup between concurrent connections.
+        """Return the user name and ACL identity for a UID, sharing one lookup between concurrent connections.
 
         The result is cached for trusted users, whose groups are irrelevant.
         """
@@ -271,13 +271,16 @@ def _make_room(connection: ToolConnection) -> None:
 
 
 async def account_of(uid: int, *, trusted: bool) -> tuple[str, str]:
-    """Return an account's name and its ACL subject, which is empty for a trusted account."""
+    """Return an account's name, and the `user:groups` string for ACL checks.
+
+    That string is empty for an account that is exempt from ACLs.
+    """
     name = "root" if uid == 0 else await asyncio.to_thread(name_of, uid)
     return name, "" if trusted else await subject_of(name)
 
 
 async def subject_of(user: str) -> str:
-    """Return a user's ACL subject, including groups. It is empty for root and hacluster."""
+    """Return the `user:groups` string for a user's ACL checks. It is empty for root and hacluster, which are exempt."""
     if user in EXEMPT:
         return ""
     # The lookup may use a directory service that is slow or unavailable.

@@ -80,7 +80,7 @@ class PrivateRequests:
             self._outbox.timer(PRIVATE_TIMER.of(number), now + (QUERY_MS if is_query else CHANGE_MS))
 
     def advance(self, now: Milliseconds) -> None:
-        """Retry the waiting requests, and resend those that an earlier DC did not answer."""
+        """Retry the waiting requests for private attributes, and resend those that an earlier DC did not answer."""
         member = self._member
         if self._kept.nodes and not member.dc_keeps_private and member.is_recorded and not self._moving:
             # Each member writes its own attributes.
@@ -93,7 +93,10 @@ class PrivateRequests:
                 self._outbox.cancel(PRIVATE_TIMER.of(number))
 
     def written(self, number: int) -> None:
-        """Clear the in-memory attributes if the finished write was the one that moved them into the CIB."""
+        """Handle a finished CIB write.
+
+        If it moved the private attributes into the CIB, clear their in-memory copies.
+        """
         if number != self._moving:
             return
         self._moving = 0
@@ -102,9 +105,9 @@ class PrivateRequests:
                 self._kept.put(node, {}, self._member.term)
 
     def on_reply(self, sender: str, answer: ForwardAnswer) -> None:
-        """Complete a request if the current DC answered it.
+        """Complete a private attribute request if the reply comes from the current DC.
 
-        An earlier DC's change may be unknown to the current one.
+        A reply from an earlier DC is not enough, because the current DC may not know about that change.
         """
         entry = self._open.get(answer.number)
         if entry is not None and entry.sent_in == self._member.term and sender == entry.sent_in.dc:
@@ -112,7 +115,10 @@ class PrivateRequests:
             self._close(answer.number, answer.reply)
 
     def dampened(self, news: Dampened) -> None:
-        """Track a dampened value that the DC announced, or drop an attribute's values when its delay ends."""
+        """Store a dampened attribute value that the DC has announced but not yet written.
+
+        When the DC announces the end of the dampening delay, drop that attribute's stored values.
+        """
         if news.term != self._member.term:
             return
         if news.term != self._dampened_in:
@@ -163,7 +169,9 @@ class PrivateRequests:
             self._pass_on(number, replace(request, private=True, dampen_ms=0), now)
 
     def _values(self, node: str) -> dict[str, str]:
-        """Return a node's private attributes from memory and from the CIB, which both have them during a move."""
+        """Return a node's private attributes from both memory and the CIB, since they may be moving from one to the
+        other.
+        """
         return self._kept.values_for(node) | self._cib.private(node)
 
     def _is_private(self, request: UpdateAttribute) -> bool:
@@ -204,7 +212,10 @@ class PrivateRequests:
         return PrivateValues(0, values, waiting, tuple((node, name) for node, name, _ in gone))
 
     def _waiting(self) -> list[tuple[str, str, str]]:
-        """Return the unwritten dampened values. Values set on this node override those that the DC announced."""
+        """Return the attribute values that dampening has kept from being written to the CIB so far.
+
+        Values set on this node override those that the DC announced.
+        """
         told = self._dampened if self._dampened_in == self._member.term else {}
         latest = {(node, name): value for name, values in told.items() for node, value in values.items()}
         latest |= {(node, name): value for node, name, value in self._clients.waiting_attributes()}

@@ -46,7 +46,7 @@ def answer(question: Query) -> QueryResult:
 
 
 def main() -> None:
-    """Read a job from standard input and write its result to standard output."""
+    """Read a CIB query or dry run from standard input, perform it, and write the result to standard output."""
     reset_priority()
     os.nice(NICENESS)
     data = sys.stdin.buffer.read()

@@ -47,7 +47,9 @@ class MachineChannel:
         self._closed = False
 
     def put(self, payload: bytes) -> None:
-        """Queue a request from the tool, or abort the channel if it exceeds the limits."""
+        """Queue a request from a tool on the remote node, or close the tool's channel if the request exceeds the
+        limits.
+        """
         if len(self._requests) >= WAITING_MAX or len(payload) > REQUEST_BYTES_MAX:
             self.abort()
         elif not self._closed:
@@ -101,10 +103,13 @@ Serve = Callable[[MachineChannel], Coroutine[Any, Any, None]]
 
 
 class MachineChannels:
-    """The tool channels on one link. A channel is opened by its first request."""
+    """Multiplexes the connections (channels) of a remote node's command-line tools over the link to that node.
+
+    A channel is opened by its first request.
+    """
 
     def __init__(self, machine: str, link: Outlet, serve: Serve, is_known: Callable[[], bool]) -> None:
-        """Create the multiplexer.
+        """Create the multiplexer for the tool connections from one remote node.
 
         `is_known` returns whether the link's certificate is still registered for the node.
         """
@@ -139,7 +144,10 @@ class MachineChannels:
             task.add_done_callback(lambda _: self._open.pop(number))
 
     def end(self) -> None:
-        """Abort all channels after the link has closed. The node resends unprocessed requests to its next owner."""
+        """Close all tool connections from a remote node after its link has closed.
+
+        The node resends unprocessed requests to the next member that connects to it.
+        """
         for channel, _ in self._open.values():
             channel.abort()
 

@@ -60,7 +60,11 @@ class _Forbidden(Exception):
 def authorise_remote_request(
     request: ClientRequest, machine: str, document: Document, bundle: str = ""
 ) -> ClientRequest | Failed:
-    """Return a remote node's request in its permitted form, or an error. `bundle` names the calling bundle node."""
+    """Check a request from a tool on a remote node or in a bundle.
+
+    Return the request, restricted to what that node may do, or an error reply if it is forbidden. `bundle` names the
+    calling bundle node.
+    """
     try:
         return _permitted(request, _Caller(machine, bundle, document))
     except _Forbidden as what:
@@ -76,7 +80,10 @@ class _Caller:
     document: Document
 
     def node(self) -> str:
-        """Return the caller's own node. Raise `_Forbidden` if its host does not have the claimed bundle."""
+        """Return the remote or bundle node from which the request comes.
+
+        Raise `_Forbidden` if the caller claims to be in a bundle that is not on its host.
+        """
         if self.bundle:
             self._definition()
         return self.bundle or self.machine
@@ -106,7 +113,7 @@ class _Caller:
 
 
 def _permitted(request: ClientRequest, asker: _Caller) -> ClientRequest | Failed:
-    """Return the request in its permitted form, or raise `_Forbidden`."""
+    """Return a remote node's request restricted to what that node may do, or raise `_Forbidden`."""
     if getattr(request, "user", "") not in ("", *EXEMPT):
         raise _Forbidden("act for another user")
     match request:
@@ -147,7 +154,10 @@ def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
 
 
 def _replication(change: Request, asker: _Caller) -> Request:
-    """Rebuild a change of a replication property from its validated parts, or raise `_Forbidden` or `CibError`."""
+    """Validate a remote node's change to the cluster property that holds one of its resources' replication state.
+
+    Return a new request built only from the validated parts, or raise `_Forbidden` or `CibError`.
+    """
     given = parse_input(change.xml, "the change")
     pairs = list(given.iter("nvpair"))
     name, value = (pairs[0].get(key, "") if len(pairs) == 1 else "" for key in ("name", "value"))

@@ -96,11 +96,11 @@ class ToolRequests:
         all_know: Callable[[str], bool],
         has_heard: Callable[[], bool] = lambda: True,
     ) -> None:
-        """Create the tracker.
+        """Create the tracker of local clients' requests.
 
-        Request numbers start from `incarnation`, because the DC may still answer requests of this node's previous
-        controller. `all_know` returns whether all members support a capability, and `has_heard` whether the DC has
-        reported that yet.
+        Request numbers start from `incarnation`, because the DC may still answer requests from before this controller
+        restarted. `all_know` returns whether all members support a capability, and `has_heard` whether the DC has
+        reported the members' capabilities yet.
         """
         self._outbox = outbox
         self._me = me
@@ -176,9 +176,10 @@ class ToolRequests:
         return request
 
     def _may(self, user: str, request: CleanupResource | Fence | ConfirmFenced | CheckFencing) -> bool:
-        """Return whether the user may write the status that a request affects.
+        """Return whether ACLs allow the user to request a cleanup, a fencing, a fencing confirmation or a fence device
+        test.
 
-        Testing a device needs the same right.
+        Each requires write access to the CIB status of the affected node or resource.
         """
         document, subject = self._cib.document, Subject.of(user)
         if isinstance(request, CheckFencing):
@@ -216,9 +217,9 @@ class ToolRequests:
             self._outbox.send(request.node, Forward(number, request, "", asker))
 
     def _resend_node_task(self, number: int, request: Errand, asker: str) -> None:
-        """Resend a node task whose reply may have been lost.
+        """Resend a request for work on another node, because its reply may have been lost.
 
-        For a command, only request its result, so that it runs once.
+        If the request was to run a command, ask only for the result, so that the command does not run twice.
         """
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
@@ -229,7 +230,9 @@ class ToolRequests:
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
     def advance(self) -> None:
-        """Resend the unanswered node tasks once the members' capabilities in the new term are known."""
+        """Resend unanswered requests for work on other nodes, once the new DC has reported the members'
+        capabilities.
+        """
         if self._node_tasks_due and self._dc and self._has_heard():
             self._node_tasks_due = False
             for number, entry in list(self._open.items()):
@@ -360,7 +363,7 @@ class ToolRequests:
             self._close(answer.number, msgspec.structs.replace(answer.reply, id=entry.request.id))
 
     def controller_away(self, node: str) -> None:
-        """Fail the fencing requests and node tasks that were sent to a controller that has exited."""
+        """Fail the fencing requests, commands and inspections that were sent to a node whose controller has exited."""
         for number, entry in list(self._open.items()):
             if isinstance(entry.request, Fence) and entry.dc == node:
                 text = (
@@ -377,7 +380,9 @@ class ToolRequests:
         self._dc = ""
 
     def new_dc(self, dc: str) -> None:
-        """Resend the repeatable unanswered requests in a new DC term, and fail those whose replies may be lost."""
+        """Handle a new DC: resend the unanswered requests that are safe to repeat, and fail those whose reply may be
+        lost.
+        """
         self._dc, self._node_tasks_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):
             self.controller_away(name)

@@ -24,7 +24,7 @@ _PROGRAMS = ("usr/local/sbin", "usr/sbin", "sbin")
 
 
 class DiskReader:
-    """Runs `sbd dump` and `drbdsetup status`, which only read."""
+    """Reads this node's SBD and DRBD status with the read-only commands `sbd dump` and `drbdsetup status`."""
 
     def __init__(self, root: Path = Path("/")) -> None:
         self._settings, self._split_brains, self._module = (

@@ -27,7 +27,7 @@ class LocalCib(Protocol):
         """Return whether ACLs restrict the user."""
 
     def part(self, user: str) -> Part | None:
-        """Return the information that accompanies a CIB if ACLs may hide parts of it from the user."""
+        """Return a summary of what an ACL-restricted user may write, or None if the user may read the whole CIB."""
 
     def version(self) -> tuple[int, int, int]:
         """Version of the document."""
@@ -48,7 +48,10 @@ class ReadableCib:
     """The CIB filtered by one user's ACLs."""
 
     def __init__(self, replica: LocalCib, user: str) -> None:
-        """Create the view. `user` is formatted by `cib.access.acls.Subject`, and is empty for unrestricted access."""
+        """Create one user's view of the CIB.
+
+        `user` has the form `user:group,group`, and is empty for unrestricted access.
+        """
         self._replica = replica
         self._user = user
 
@@ -57,7 +60,7 @@ class ReadableCib:
         return self._replica.limits(self._user)
 
     def part(self) -> Part | None:
-        """Return the information that accompanies the CIB if ACLs may hide parts of it from the user."""
+        """Return a summary of what this ACL-restricted user may write, or None if the user may read the whole CIB."""
         return self._replica.part(self._user) if self.is_part() else None
 
     def document(self) -> tuple[bytes, tuple[int, int, int]]:
@@ -77,7 +80,7 @@ class Subscription:
         view: ReadableCib,
         crowded: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Create a subscription to `state` and `view`.
+        """Create a client's subscription to the cluster state and to `view`, the CIB as its user may read it.
 
         `crowded` returns whether the user has too many unread replies.
         """
@@ -102,12 +105,12 @@ class Subscription:
         self._send_document(document[0])
 
     def state_changed(self, state: ClusterState) -> None:
-        """Send a new cluster state, unless the subscriber is behind."""
+        """Send a new cluster state, unless the subscriber has fallen behind in reading earlier messages."""
         if self._keeps_up():
             self._send(replace(state, id=self._number))
 
     def patched(self, patch: Callable[[], bytes], version: tuple[int, int, int]) -> None:
-        """Send a CIB patch, unless the subscriber is behind.
+        """Send a CIB patch, unless the subscriber has fallen behind in reading earlier messages.
 
         A patch could reveal hidden data, so a restricted user gets the whole filtered CIB after a short delay instead.
         """
@@ -120,7 +123,7 @@ class Subscription:
             self._send(CibChanged(self._number, patch(), version))
 
     def replaced(self) -> None:
-        """Send the whole CIB again, unless the subscriber is behind."""
+        """Send the whole CIB again, unless the subscriber has fallen behind in reading earlier messages."""
         if self._keeps_up():
             self._resend_document()
 

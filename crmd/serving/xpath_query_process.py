@@ -53,7 +53,10 @@ class QueryProcesses:
         memory_max: int = MEMORY_MAX,
         command: Sequence[str] | None = None,
     ) -> None:
-        """Set the limits. Tests can pass `command` to replace the worker process."""
+        """Create a runner for expensive CIB queries, with CPU time and memory limits for each query's process.
+
+        Tests can pass `command` to replace the worker process.
+        """
         self._processor_s_max = processor_s_max
         self._memory_max = memory_max
         self._command = list(command) if command is not None else child_command(entry_points.QUERY_WORKER)
@@ -76,7 +79,10 @@ class QueryProcesses:
         return found.xml
 
     async def dry_run(self, job: DryRun) -> ClientReply:
-        """Return the result of `crmd.serving.dry_runs.answer`, or UNAVAILABLE if the worker gives none."""
+        """Perform a dry run of CIB writes in a subprocess.
+
+        Return its result, or an UNAVAILABLE error if it produces none.
+        """
         try:
             output, _ = await self._run(job, "the dry run", ())
             return decode_reply(output)
@@ -86,7 +92,10 @@ class QueryProcesses:
             return Failed(job.request.id, exit_codes.UNAVAILABLE, "the process for the dry run ended unexpectedly")
 
     async def _run(self, job: Query | DryRun, what: str, hints: tuple[str, ...]) -> tuple[bytes, int | None]:
-        """Return the output and the exit code of the worker. Raises QueryTookTooMuch."""
+        """Run a query or dry run in a subprocess, and return its output and exit code.
+
+        Raise `QueryLimitExceeded` if the process exceeds a limit.
+        """
         question = msgspec.msgpack.encode(job)
         command = [*self._command, DRY_RUN] if isinstance(job, DryRun) else self._command
         pipe = asyncio.subprocess.PIPE
@@ -105,7 +114,10 @@ class QueryProcesses:
         return output, process.returncode
 
     async def _watch(self, pid: int, answering: asyncio.Task[tuple[bytes, bytes]], memory: int) -> str:
-        """Wait for the answer. Return the limit that the process exceeded, or an empty string."""
+        """Wait for the query process to answer.
+
+        Return the CPU, memory or time limit that it exceeded, or an empty string.
+        """
         end = asyncio.get_running_loop().time() + ELAPSED_S_MAX
         while not (await asyncio.wait((answering,), timeout=POLL_S))[0]:
             processor_s, used = _used(pid)

@@ -74,7 +74,7 @@ def message_entries() -> list[tuple[list[str], str]]:
 
 
 def message_pages(message: str) -> list[str]:
-    """Return the explanation of each entry that has a fragment contained in `message`."""
+    """Return the help texts that explain `message`. A text applies if one of its key phrases occurs in the message."""
     pasted = " ".join(message.lower().split())
     known = [each for fragments, _ in message_entries() for each in fragments if each.lower() in pasted]
     # Prefer the more specific fragment: "the cluster is not running" is not about a resource that "is not running".

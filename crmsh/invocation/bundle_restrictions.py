@@ -37,7 +37,10 @@ _OF_NODES = ("nodes", "status", "reboot", "forever")
 
 
 def confine(tool: str, options: tuple[Option, ...], given: Parsed, node: str) -> None:
-    """Make `node` the default node of the call, and raise Failure for an option that is not allowed in a bundle."""
+    """Restrict a tool that runs inside a bundle.
+
+    Make `node` its default node, and raise Failure for an option that is not allowed there.
+    """
     allowed = {*_EVERYWHERE.split(), *PERMITTED.get(tool, "").split()}
     for option in options:
         if given.has(option.key) and allowed.isdisjoint(option.names):

@@ -45,7 +45,8 @@ def open_backend(
 def reject_on_trial_copy(backend: Backend, what: str) -> None:
     """Raise Failure if a command that affects real machines is used with a shadow CIB or a CIB file.
 
-    A CIB file is allowed if the cluster is not running on this machine, because it is then not a trial copy.
+    A CIB file is allowed if no cluster is running on this machine, because the file is then not a scratch copy of a
+    live CIB.
     """
     if backend.live:
         return

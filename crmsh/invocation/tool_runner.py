@@ -241,7 +241,10 @@ class OwnProcessNeeded(BaseException):
 
 
 def need_own_process() -> None:
-    """Raise OwnProcessNeeded in a pre-forked process. Code that uses the terminal must call this first."""
+    """Ensure that the tool runs in a process attached to the user's terminal.
+
+    Call this before using the terminal. In a pre-forked worker process, it raises OwnProcessNeeded.
+    """
     if is_shared:
         raise OwnProcessNeeded
 

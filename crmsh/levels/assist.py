@@ -21,7 +21,10 @@ def weak_bond(session: ShellSession, arguments: list[str]) -> None:
 
 
 def leave(session: ShellSession) -> None:
-    """Commit on leaving the level, unless it was entered from `configure`, which commits later."""
+    """Commit pending changes on leaving the `assist` level.
+
+    If the level was entered from `configure`, leave the commit to that level.
+    """
     if all(level.name != "configure" for level in session.path):
         configure.leave(session)
 

@@ -146,7 +146,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _confirm_removed_resources(session: ShellSession, cib: Element, configuration: Element) -> bool:
-    """Ask for confirmation if `configuration` omits running resources, and return whether to commit.
+    """Ask for confirmation if the new `configuration` would delete running resources, and return whether to commit.
 
     This modifies `cib`.
     """

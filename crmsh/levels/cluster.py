@@ -104,7 +104,7 @@ def _service(action: str) -> Run:
 
 @with_confirmation_flags
 def restart(session: ShellSession, arguments: list[str]) -> None:
-    """Restart nodes, unless that would cost membership, quorum or fencing."""
+    """Restart the cluster services on nodes, unless a check finds that membership, quorum or fencing would be lost."""
     nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.runs_on_remote_node()
     if is_remote and not nodes:
         cluster_remote_nodes.control_service(session, "restart")
@@ -144,7 +144,7 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
 
 
 def _serialized(name: str, command: Run, only_with: str = "") -> Run:
-    """Wrap a command that changes the members' files so that it cannot overlap a join.
+    """Wrap a command that changes the members' files in a lock, so that it cannot run while a node is being added.
 
     If `only_with` is set, the lock is taken only when that argument is present.
     """

@@ -115,9 +115,10 @@ def _transfer_tickets(session: ShellSession, left: Document) -> None:
 
 
 def _wait_for_configuration(session: ShellSession) -> None:
-    """Wait until this node has a DC.
+    """Wait until this newly migrated node has a DC.
 
-    The next node must find this one in the Corosync process group, or it imports its own configuration.
+    Otherwise the next node to migrate might not find this one in the Corosync process group, and would import its own
+    configuration.
     """
     until = time.monotonic() + _JOINS_S_MAX
     while not session.backend.client().state().dc:

@@ -71,7 +71,7 @@ def check(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
-    """Convert the results of checks that `crm cluster join` also runs."""
+    """Convert the findings of the checks shared with `crm cluster join` into output lines for `crm cluster check`."""
     return tuple(
         Line(WRONG if each.refuses else RISK, each.text, Remedy("", (), each.remedy) if each.remedy else None)
         for each in problems

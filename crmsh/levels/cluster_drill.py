@@ -32,7 +32,9 @@ _LARGE_BYTES = 1 << 20
 
 
 def drill(session: ShellSession, arguments: list[str]) -> None:
-    """Predict the effect of every loss, or of losing the named nodes together."""
+    """Predict the effect of each possible failure, such as a lost node or link, or of losing the named nodes
+    together.
+    """
     if any(word.partition("=")[0] in _AT_RANDOM for word in arguments):
         cluster_drill_random.drill_at_random(session, arguments)
         return
@@ -70,7 +72,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
-    """Return the losses that --accept names, and the other arguments."""
+    """Split the arguments into the failure scenarios named with --accept and the remaining arguments."""
     accepted, others, words = set(), [], iter(arguments)
     for word in words:
         option, has_value, value = word.partition("=")

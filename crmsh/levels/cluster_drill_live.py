@@ -117,7 +117,10 @@ def _is_confirmed(session: ShellSession, node: str) -> bool:
 
 
 def _require_same_prediction(agreed: Plan, now: Plan) -> Plan:
-    """Return the new plan, or raise CommandError if the prediction changed while the prompt was waiting."""
+    """Return the live drill's updated plan.
+
+    Raise CommandError if its predicted effects changed while the user was being asked to confirm them.
+    """
     then, later = (
         {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)
     )

@@ -29,7 +29,7 @@ HOURS_MAX = 10_000
 
 
 def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
-    """Run the simulation and report its findings. After Ctrl-C, report the findings so far."""
+    """Simulate random failures and report the problems found. After Ctrl-C, report those found so far."""
     hours, seed = _parse_arguments(arguments)
     request = _request(session, hours, seed)
     tally, last, is_whole = Tally(seed), None, False
@@ -64,7 +64,7 @@ def _show(session: ShellSession, text: str) -> None:
 
 
 def _parse_arguments(arguments: list[str]) -> tuple[float, int]:
-    """Parse the arguments into simulated hours (0 replays one seed) and the first seed."""
+    """Return the number of hours to simulate and the first random seed. 0 hours means replaying only that seed."""
     given: dict[str, str] = {}
     words = iter(word for word in arguments if word != "--json")
     for word in words:

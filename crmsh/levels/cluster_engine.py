@@ -92,7 +92,9 @@ def _status() -> Status | None:
 
 
 def _marked_nodes(document: Document) -> set[str]:
-    """Return the nodes that were marked for a stack change and have not rejoined since."""
+    """Return the nodes that the CIB records as switching to the other cluster stack and that have not
+    rejoined since.
+    """
     return {node.uname for node in nodes(document) if ENGINE in from_text(node.attributes.get(OTHER_MANAGER, ""))}
 
 
@@ -210,7 +212,10 @@ def _preview(
 
 
 def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"") -> list[str]:
-    """Run a step on the nodes and return their output. Raise CommandError if any node fails."""
+    """Run one step of a cluster stack change on the given nodes and return their output.
+
+    Raise CommandError if any node fails.
+    """
     results = run_on(names, [*_COMMAND, wanted, _STEP, step], _STEP_S_MAX, given)
     if failed := tuple(f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code):
         raise CommandError(f"not all nodes can switch to {wanted}; nothing was changed", failed)
@@ -223,7 +228,10 @@ def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"")
 def _resume_change(
     session: ShellSession, wanted: Engine, status: Status | None, document: Document, directories: NodeDirectories
 ) -> None:
-    """Resume an interrupted change by switching this partition to `wanted`. The other nodes are unreachable."""
+    """Resume an interrupted cluster stack change by switching the nodes of this partition to the stack `wanted`.
+
+    The other nodes are unreachable.
+    """
     members = status.view.members if status and status.view else ()
     here = [member.name for member in members] or [os.uname().nodename]
     away = [name for name in voters(document) if name not in here]
@@ -255,7 +263,7 @@ def _resume_change(
 
 
 def _unmark(session: ShellSession, document: Document, members: Sequence[Member]) -> None:
-    """Remove the marks of a stack change after all nodes have rejoined."""
+    """Delete the node attributes that record a cluster stack change in progress, after all nodes have rejoined."""
     marked = _marked_nodes(document) & {member.name for member in members}
     if requests := [delete_node_attribute(node.id, OTHER_MANAGER) for node in nodes(document) if node.uname in marked]:
         session.backend.apply(requests)

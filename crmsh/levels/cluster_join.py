@@ -151,7 +151,11 @@ def has_cluster() -> bool:
 
 
 def finish(session: ShellSession, entrance: JoinFiles) -> None:
-    """Finish setting up a new node: keep the replaced files, install the command names, and enable start at boot."""
+    """Finish setting up a new node.
+
+    Keep a backup of the replaced files, make the standard cluster commands run Pacekeeper's tools, and enable start at
+    boot.
+    """
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     for kept in entrance.commit():
         is_of_cluster = not (is_remote or kept.startswith(str(config_files.DIRECTORY)))
@@ -249,9 +253,9 @@ def confirm_corosync_files(session: ShellSession) -> None:
 
 
 def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
-    """Return the obstacles to joining as a remote node.
+    """Return the problems that prevent this machine from joining as a remote node.
 
-    Raise CommandError if a member is invited as a remote node, or the reverse.
+    Raise CommandError if a full cluster node was invited as a remote node, or a remote node as a full one.
     """
     directories = NodeDirectories.from_environment()
     if offer is None:

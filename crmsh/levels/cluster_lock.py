@@ -14,7 +14,10 @@ from ipc.files.node_directories import NodeDirectories
 
 @contextmanager
 def locked(session: ShellSession, command: str) -> Iterator[None]:
-    """Wait for joins and similar commands, and hold them off meanwhile. Raises CommandError."""
+    """Hold the lock that serialises `crm cluster join` and similar commands, for the duration of a `with` block.
+
+    Wait if another command holds it. Raises CommandError.
+    """
     directories = NodeDirectories.from_environment()
     lock = MembershipLock(f"'crm cluster {command}'", lambda: Client.connect(directories))
     try:

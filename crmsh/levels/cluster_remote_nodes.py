@@ -127,7 +127,11 @@ def _stop_connection(copy: WorkingCopy, name: str) -> None:
 
 
 def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
-    """Remove a remote node's connection resource, or the guest attributes of `launcher`, which keeps running."""
+    """Remove a remote node's connection resource from the configuration.
+
+    For a guest node, remove the guest attributes from `launcher`, the resource that runs it. That resource keeps
+    running.
+    """
     if not launcher:
         remove_object(copy, find_resource(copy, name), force=True)
         return

@@ -15,7 +15,7 @@ from manage.cib_backend import BackendError
 
 
 def check(session: ShellSession, nodes: Sequence[str]) -> bool:
-    """Raise CommandError if restarting `nodes` (default: this node) would cost membership, quorum or fencing.
+    """Raise CommandError if restarting `nodes` (default: this node) would lose membership, quorum or fencing.
 
     Return False if the cluster cannot be reached from here, so that the nodes have to check for themselves.
     """

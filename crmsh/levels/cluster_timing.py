@@ -20,7 +20,9 @@ DEADTIME_MS_LEAST = 50
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
-    """Show or start the measurements, set the deadtime (`set`), or stop measuring (`off`)."""
+    """Run `crm cluster timing`: show or start latency measurements, set the deadtime (`set`), or stop measuring
+    (`off`).
+    """
     if session.backend.live and local_corosync.is_engine():
         cluster_on_corosync.timing(session, arguments)
         return

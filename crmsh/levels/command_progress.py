@@ -23,10 +23,10 @@ BRIEF_WAIT_MS = 2000
 
 @contextmanager
 def reporting_outcome(session: ShellSession, *, acts: bool) -> Iterator[None]:
-    """Report the cluster's response to the enclosed command: fully with -w, briefly on a terminal.
+    """Report how the cluster reacts to the command in the `with` block: fully with -w, or briefly on a terminal.
 
-    If `acts` is set, the command requests an action, and a failure while waiting raises CommandError. Otherwise it is a
-    configuration change, which has succeeded regardless of its effects.
+    Set `acts` for a command that requests an action. An operation that fails during the wait then raises CommandError.
+    Without `acts`, the command is a configuration change, which counts as successful whatever its effects.
     """
     is_seen = acts and (session.interactive or session.err_stream.isatty())
     before = None
@@ -78,5 +78,5 @@ def wait_until_idle(session: ShellSession, limit_ms: int = WAIT_LIMIT_MS) -> Non
 
 
 def print_progress(session: ShellSession, told: RestartProgress) -> None:
-    """Print a progress event from the library, as a warning if an operation failed."""
+    """Print a progress message about the cluster's actions, as a warning if an operation failed."""
     (session.warning if isinstance(told, OperationFailed) else session.info)(told.text)

@@ -116,7 +116,7 @@ def set_value(session: ShellSession, arguments: list[str]) -> None:
 
 
 def erase(session: ShellSession, arguments: list[str]) -> None:
-    """Delete all objects except the nodes or, with `nodes`, the nodes."""
+    """Delete all configuration objects except the nodes. With the argument `nodes`, delete the nodes instead."""
     if arguments and arguments[0] != "nodes":
         raise CommandError("erase: expected no argument or 'nodes'")
     session.copy.erase(nodes=bool(arguments))

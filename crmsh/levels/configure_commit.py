@@ -42,7 +42,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 def report_problems(session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None) -> bool:
     """Print the working copy's errors and warnings, and return whether there are errors.
 
-    For `since_base`, see `problems`.
+    With `since_base`, errors that predate the pending changes become warnings, and older warnings are omitted.
     """
     copy, whole = copy or session.copy, not since_base
     checks = (whole or session.backend.live or session.interactive) and session.preference("check-frequency") != "never"

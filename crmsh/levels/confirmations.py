@@ -11,7 +11,10 @@ FORCE = ("-F", "--force")
 
 
 def can_prompt(session: ShellSession) -> bool:
-    """Return whether the session can prompt the user. A single command on a terminal becomes interactive."""
+    """Return whether the session can prompt the user.
+
+    A session that runs a single command on a terminal is switched to interactive mode for this purpose.
+    """
     if session.ask is None and sys.stdin.isatty() and sys.stdout.isatty() and not session.line_number:
         session.ask, session.interactive = input, True
     return session.ask is not None

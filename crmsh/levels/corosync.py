@@ -65,7 +65,10 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
 
 
 def _get_native(session: ShellSession, arguments: list[str]) -> None:
-    """Answer `get` from the emulated corosync-cmapctl, ignoring the node indexes in its keys."""
+    """Implement `crm corosync get` on the native stack, using the emulated corosync-cmapctl keys.
+
+    Node indexes in those keys are ignored.
+    """
     values = corosync_cmapctl.values_of(query_stack()).items()
     session.out("\n".join(each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]))
 
@@ -188,9 +191,9 @@ def _validate_and_write(session: ShellSession, before: str, after: str, told: st
 
 
 def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
-    """Reject a change that adds a risk.
+    """Reject a change to corosync.conf that introduces an unsafe setting.
 
-    Existing risks are allowed, so that a file can be repaired one value at a time.
+    Existing problems are allowed, so that the file can be repaired one value at a time.
     """
     cluster, known = _running_cluster(session), []
     with suppress(Failure):
@@ -205,7 +208,9 @@ def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
 
 
 def _running_cluster(session: ShellSession) -> Rollout | None:
-    """Return a `Rollout` for the running cluster, or None if Pacekeeper is not running here or has no DC."""
+    """Return the object that rolls out corosync.conf changes, or None if Pacekeeper is not running here or
+    has no DC.
+    """
     try:
         return Rollout(session.backend.client()) if local_corosync.is_engine() else None
     except Failure:
@@ -213,7 +218,10 @@ def _running_cluster(session: ShellSession) -> Rollout | None:
 
 
 def _refuse_own_file(cluster: Rollout | None) -> None:
-    """Check this node's file before it takes effect elsewhere. It may have been edited by hand."""
+    """Reject this node's corosync.conf if it is invalid or unsafe, before it takes effect on other nodes.
+
+    It may have been edited by hand.
+    """
     text = local_corosync.read_text()
     errors = [
         Risk("startup", f"Corosync would not start: {line}") for line in config_files.validation_errors(encoded(text))
@@ -255,7 +263,10 @@ def reload(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _check_reload(session: ShellSession) -> None:
-    """Reject an unsafe reload. The checks that compare nodes are skipped if the cluster is unreachable."""
+    """Reject an unsafe reload of corosync.conf.
+
+    The checks that compare nodes are skipped if the cluster is unreachable.
+    """
     rollout = _running_cluster(session)
     _refuse_own_file(rollout)
     if rollout is None:

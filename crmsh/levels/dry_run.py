@@ -36,7 +36,10 @@ _WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount 
 
 
 def has_side_effects(level: str, command: Command) -> bool:
-    """Return whether a command has side effects, and therefore accepts --dry-run even without `Command.changes`."""
+    """Return whether a command is listed as changing files, controlling services, running agents or writing the CIB.
+
+    Such a command accepts --dry-run even if its definition does not set `Command.changes`.
+    """
     return any(command.name in table.get(level, "").split() for table in (_ON_MACHINES, _WRITING))
 
 
@@ -86,5 +89,5 @@ def run_dry(session: ShellSession, run: Callable[[], None], *, cumulative: bool,
 
 
 def dry_run_backend_for(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
-    """Return the dry run that collects this session's changes to a backend."""
+    """Return the session's dry-run wrapper for a CIB backend, which accumulates the simulated changes."""
     return session.dry_runs.setdefault(backend.name, trials.DryRunBackend(backend))

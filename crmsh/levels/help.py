@@ -192,7 +192,10 @@ def _related(query: str) -> str:
 
 
 def _command_page(level: Level, words: list[str], *, with_levels: bool = True) -> str:
-    """Return the page of the command, object type or level at the path `words`, from `level` or the top, or ""."""
+    """Return the help page of the command, object type or level that `words` names, or "" if there is none.
+
+    The name is looked up relative to `level` and to the top level.
+    """
     *path, name = words
     for start in (level, ROOT):
         current: Level | None = start

@@ -203,7 +203,7 @@ def clearstate(session: ShellSession, arguments: list[str]) -> None:
 
 
 def add(session: ShellSession, arguments: list[str]) -> None:
-    """Give a new node a vote."""
+    """Add a node to the cluster configuration, which gives it a quorum vote."""
     _check_new(session, arguments)
 
     of_ring = dict(session.backend.client().state().node_ids) if session.backend.live else {}
@@ -217,9 +217,9 @@ def add(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _check_new(session: ShellSession, names: list[str]) -> None:
-    """Reject nodes that have not joined yet, unless forced.
+    """Refuse to add nodes that have not joined the cluster yet, unless forced.
 
-    An absent voter raises the quorum threshold, and is considered lost and fenced.
+    A configured node that is absent raises the quorum threshold, and is considered lost and fenced.
     """
     if not session.backend.live:
         return

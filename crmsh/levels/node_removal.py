@@ -95,7 +95,10 @@ def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
 
 
 def _check(session: ShellSession, names: list[str], force: bool) -> None:
-    """Reject unknown nodes, the local node, the last node and nodes that run resources, before changing anything."""
+    """Check that nodes can be removed, before changing anything.
+
+    Reject unknown nodes, the local node, the last node and nodes that run resources.
+    """
     copy = read_copy(session.backend)
     for name in names:
         try:
@@ -184,9 +187,10 @@ def _remove_from_ha_cf(session: ShellSession, name: str, ha_cf: str) -> dict[str
 
 
 def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
-    """Return a removed node's likely addresses: those its name resolves to, and those that no member owns.
+    """Return the likely addresses of a node that is being removed.
 
-    The members may never have received a packet from the node.
+    These are the addresses that its name resolves to, and configured addresses that belong to no member. They must be
+    inferred, because the members may never have received a packet from the node.
     """
     found = [address for address in addresses_of(name) if not is_loopback(address)]
     if session.backend.live:

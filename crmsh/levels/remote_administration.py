@@ -80,7 +80,7 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
 
 
 def disable(session: ShellSession, arguments: list[str]) -> None:
-    """Close the port and its connections. Users and certificates are kept."""
+    """Close the remote administration port and its connections. Users and certificates are kept."""
     _set_port(session, 0)
 
 
@@ -229,7 +229,7 @@ def role(session: ShellSession, arguments: list[str]) -> None:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Print the port, and each user's authentication methods."""
+    """Print the remote administration port, and each user's authentication methods."""
     port = session.read_cib().get("remote-tls-port") or "0"
     session.out(f"port: {'closed' if port == '0' else port}")
     users = read_users(users_text())

@@ -36,7 +36,10 @@ def secret(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _nodes(session: ShellSession) -> list[str]:
-    """Return the nodes that must store the secret. A CIB file may describe another cluster, so use only this node."""
+    """Return the nodes that must store the secret.
+
+    With a CIB file, return only this node, because the file may describe another cluster.
+    """
     return known_nodes(session.backend) if session.backend.live else [os.uname().nodename]
 
 
@@ -58,9 +61,10 @@ def _write(session: ShellSession, of: Secret, value: str | None) -> None:
 
 
 def _may_change_files(session: ShellSession, instead: str) -> bool:
-    """Return whether the secret files may be changed.
+    """Return whether the files that store resource secrets may be changed.
 
-    They always belong to the running cluster, so a dry run only prints `instead`, and a copy of the CIB raises Failure.
+    The files always belong to the live cluster. In a dry run, print the message `instead` and return False. Raise
+    Failure if the session uses a shadow CIB or another copy.
     """
     if session.dry_run:
         session.info(instead)

@@ -22,7 +22,10 @@ from manage.wizards.definition import names
 
 
 def _file(session: ShellSession, arguments: list[str]) -> Path:
-    """Return the file of the named or currently selected configuration. Raise CommandError if there is none."""
+    """Return the parameter file of the named or currently selected `crm configure template` configuration.
+
+    Raise CommandError if there is none.
+    """
     name = arguments[0] if arguments else session.template
     if not name:
         raise CommandError("specify a configuration, or select one with 'load' first")
@@ -98,7 +101,10 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 
 
 def leave(session: ShellSession) -> None:
-    """Commit on leaving the level, unless it was entered from `configure`, which commits later."""
+    """Commit pending changes on leaving the `template` level.
+
+    If the level was entered from `configure`, leave the commit to that level.
+    """
     if configure.LEVEL not in session.path:
         configure.leave(session)
 

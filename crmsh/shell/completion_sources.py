@@ -22,7 +22,10 @@ REQUIRED = "required: "
 
 
 def source(session: ShellSession, name: str) -> list[Completion]:
-    """Return the candidates of a named source. Any other name is a list of literal words separated by `|`."""
+    """Return the tab completions from the completion source called `name`.
+
+    If there is no such source, treat `name` as a list of literal words separated by `|`.
+    """
     if name in SOURCES:
         return SOURCES[name](session)
     return [Completion(word) for word in name.split("|") if word]

@@ -127,7 +127,10 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
 
 
 def _has_edits() -> bool:
-    """Return whether any editor directories exist, from a running shell or a killed one. This is a cheap pre-check."""
+    """Return whether any temporary directories from editor sessions exist, of a running shell or a killed one.
+
+    This is a quick test before looking for interrupted edits to recover.
+    """
     try:
         return any(name.startswith(EDIT_PREFIX) for name in os.listdir(edit_directory()))
     except OSError:

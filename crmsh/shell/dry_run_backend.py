@@ -28,7 +28,10 @@ def unsupported() -> BackendError:
 
 
 class DryRunBackend(Backend):
-    """Reads from another backend, and has that backend check each write without making it."""
+    """A CIB backend for dry runs.
+
+    It reads from the real backend, and has it validate each write without applying it.
+    """
 
     is_dry_run = True
 
@@ -51,7 +54,10 @@ class DryRunBackend(Backend):
         return self.real.read() if self._after is None else self._after
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """Try the requests on top of the earlier ones. Raises the BackendError of the real write."""
+        """Simulate the requests on top of the earlier simulated ones.
+
+        Raise BackendError if the real write would fail.
+        """
         if not self._writes and all(request.op == "query" for request in requests):
             return self.real.apply(requests)
         before, writes = self._before or self.read(), [*self._writes, Write(tuple(requests), force)]
@@ -60,7 +66,7 @@ class DryRunBackend(Backend):
         return tried.results
 
     def client(self) -> Client:
-        """Return a connection that sends only requests which change nothing."""
+        """Return a controller connection that allows only read-only requests."""
         if not self.live:
             raise unsupported()
         client = copy.copy(self.real.client())

@@ -41,7 +41,7 @@ def limit(session: ShellSession, arguments: list[str]) -> None:
 
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
-    """Read the source again."""
+    """Reload the cluster history from the selected source."""
     history = history_of(session)
     history.source = open_source(history.source.name)
 

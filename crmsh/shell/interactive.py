@@ -107,7 +107,7 @@ class BackgroundMetadataCache:
     """A cache that loads agent metadata in background threads, so that a slow agent does not block typing."""
 
     def __init__(self, ready: Callable[[], None]) -> None:
-        """`ready` is called whenever an agent's metadata has been loaded."""
+        """Create an empty agent metadata cache. `ready` is called whenever an agent's metadata has been loaded."""
         self._ready = ready
         self._known: dict[tuple[str, str, str], AgentMetadata | None] = {}
 
@@ -181,7 +181,7 @@ def _bindings(completer: Completer) -> KeyBindings:
 
     @bindings.add("tab")
     def _(event: KeyPressEvent) -> None:
-        """Complete synchronously, so that keys typed ahead are processed after the completion."""
+        """Complete the current word synchronously, so that keys typed ahead are processed after the completion."""
         buffer = event.current_buffer
         if buffer.complete_state is not None:
             buffer.complete_next()

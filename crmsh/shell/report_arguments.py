@@ -87,7 +87,10 @@ def read_request(arguments: list[str]) -> ReportRequest:
 
 
 class _Collection(Struct, frozen=True):
-    """The fields that we use from crmsh's collector request. Source: report/core.py of crmsh."""
+    """The options that Pacekeeper uses from the request that crmsh's `crm report` sends to each node.
+
+    Source: report/core.py of crmsh.
+    """
 
     from_time: float
     to_time: float = 0
@@ -96,7 +99,10 @@ class _Collection(Struct, frozen=True):
 
 
 def read_collection(collector: str, words: list[str]) -> ReportRequest:
-    """Parse the arguments that follow one of `COLLECTORS`. Raise UsageError if they are invalid."""
+    """Parse the arguments with which crmsh's `crm report` asks this node to collect its data.
+
+    Raise UsageError if they are invalid.
+    """
     text = " ".join(words)
     try:
         if collector == "__collector":

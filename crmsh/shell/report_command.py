@@ -180,7 +180,10 @@ def _pack(top: Path, target: Path, mode: Literal["w:bz2", "w:gz"]) -> None:
 
 
 def _stream(backend: Backend, request: ReportRequest, out: BinaryIO) -> list[str]:
-    """Write this node's data as a tar stream for the collecting node, and return the missing items."""
+    """Write this node's report files as a tar stream for the node that runs `crm report`.
+
+    Return a list of the items that could not be collected.
+    """
     here = os.uname().nodename
     remove_abandoned(None, "crm-report-")
     with WorkingDirectory(None, "crm-report-") as place:

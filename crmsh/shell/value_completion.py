@@ -65,7 +65,7 @@ def _known(session: ShellSession, element: Element, tag: str) -> list[KnownOptio
 
 
 def secret(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes RSC, verb and parameter of `resource secret`; never a value."""
+    """Complete the resource, subcommand and parameter name of `resource secret`. Secret values are never completed."""
     if not before:
         return source(session, "primitive")
     if len(before) == 1:

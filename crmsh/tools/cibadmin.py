@@ -274,7 +274,11 @@ def _scope(given: Parsed) -> str:
 
 
 def _format_result(found: bytes, given: Parsed, *, live: bool) -> str:
-    """Format a query result. For the live CIB, membership timestamps are converted by `membership_words`."""
+    """Format a query result for output.
+
+    For the live CIB, the `in_ccm` and `crmd` timestamps are converted to the legacy values, such as `true` and
+    `online`.
+    """
     answer = parse_xml(found)
     if given.has("node-path"):
         return "".join(f"{path.get('id')}\n" for path in descendants(answer) if path.tag == "xpath-query-path")
@@ -308,7 +312,10 @@ def _input(given: Parsed, command: str) -> bytes:
 
 
 def _standard_input(given: Parsed) -> bytes:
-    """Return standard input, cached because a rejected object is printed again."""
+    """Return the contents of standard input.
+
+    They are cached, because the error output for a rejected object repeats it.
+    """
     if given.standard_input is None:
         given.standard_input = standard_input()
     return given.standard_input

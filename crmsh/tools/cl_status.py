@@ -81,7 +81,7 @@ class HeartbeatFacts:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """Normal nodes, then ping nodes."""
+        """The names of the cluster nodes, followed by those of the ping nodes."""
         return (*self.config.nodes, *self.config.ping)
 
     def kind(self, node: str) -> str:

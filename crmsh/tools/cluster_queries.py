@@ -14,7 +14,11 @@ from manage.common.tool_error import Failure
 
 
 def main(subject: str) -> int:
-    """Print the query result as JSON, or an error message, and return the exit code."""
+    """Query the cluster for the `heartbeat` command, print the result as JSON and return the exit code.
+
+    The subject `restart` gives the risks of restarting this node. Any other subject gives each member's result of a
+    trial reload. On failure, an error message is printed instead.
+    """
     answer: object
     try:
         with Client.connect(NodeDirectories.from_environment()) as client:

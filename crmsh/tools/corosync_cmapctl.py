@@ -95,9 +95,9 @@ def _line(key: str, value: KeyValue) -> str:
 
 
 def _unblock(words: list[str]) -> int:
-    """Succeed once the cluster has stopped waiting for absent nodes.
+    """Emulate the `corosync-cmapctl` call of `pcs quorum unblock`: wait until quorum no longer waits for absent nodes.
 
-    `pcs quorum unblock` has already confirmed that they are down, which ends the wait.
+    No key needs to be set, because pcs has already confirmed that those nodes are down, which ends the wait.
     """
     if words != _UNBLOCK:
         raise Failure(exit_codes.UNIMPLEMENTED, f"option --set: {_ONLY_READ}")

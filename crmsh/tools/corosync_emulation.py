@@ -55,7 +55,10 @@ class StackSnapshot(Struct, frozen=True):
 
 
 def query_stack() -> StackSnapshot:
-    """Query the local daemons for a snapshot. Raise Failure or ClientError if they are unreachable."""
+    """Query the local daemons for the current membership, quorum and link states.
+
+    Raise Failure or ClientError if they are unreachable.
+    """
     status = ask_heartbeat(exit_codes.ERROR)
     if status is None:
         raise Failure(exit_codes.ERROR, "heartbeat is not running on this machine, or does not respond")
@@ -63,7 +66,7 @@ def query_stack() -> StackSnapshot:
 
 
 def changes() -> Iterator[StackSnapshot]:
-    """Yield the current snapshot and then each changed one, until a query fails."""
+    """Yield the current membership, quorum and link states, and again after each change, until a query fails."""
     need_own_process()
     before = None
     while True:

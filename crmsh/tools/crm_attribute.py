@@ -195,7 +195,10 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
 
 
 def _replication(wanted: AttributeRequest, found: list[Element], value: str) -> Request:
-    """Build the request for a replication property, in the only form accepted from remote nodes and containers."""
+    """Build the request that sets the cluster property in which an agent stores its replication state.
+
+    It has the only form that the controller accepts from remote nodes and containers.
+    """
     set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
     pair = {"id": found[0].get("id", "") if found else f"{set_id}-{wanted.name}", "name": wanted.name, "value": value}
     change = new_element("nvpair", pair) if found else new_element(_SET_TAGS[wanted.section], id=set_id)

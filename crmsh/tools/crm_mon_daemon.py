@@ -44,7 +44,7 @@ def daemonize(given: Parsed, options: tuple[Option, ...], write: Callable[[list[
 def _is_running(note: Path, target: str) -> bool:
     """Return whether the PID file names a running crm_mon.
 
-    Raise Failure if that process writes to a different file, because its PID would be lost.
+    Raise Failure if that process writes to a different output file, because starting another would overwrite its PID.
     """
     try:
         process = int(note.read_text(encoding="ascii"))

@@ -62,9 +62,9 @@ def fail(call: ToolCall, backend: Backend) -> int:
 
 
 def _without_last(request: Request) -> Request:
-    """Keep only the failure entry of a history update.
+    """Reduce an operation history update to its `_last_failure_0` entry.
 
-    The existing last result shows whether the resource is promoted.
+    The existing `_last_0` entry must not be overwritten, because it shows whether the resource is promoted.
     """
     written = parse_xml(request.xml)
     for entry in list(written.iter("lrm_rsc_op")):

@@ -63,7 +63,10 @@ def print_value(call: ToolCall, name: str, value: str) -> None:
 
 
 def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> str | None:
-    """Return the effective value, including inherited values and defaults. With a set or nvpair id, use only that."""
+    """Return the effective value of a resource's parameter or attribute, including inherited values and defaults.
+
+    If the command line names an attribute set or nvpair, look only there.
+    """
     tag, set_id, pair_id = _tag(call), call.given.get("set-name"), call.given.get("nvpair")
     own = get_parameter(element, tag, name, set_id, pair_id)
     if own is None and (source := copy.find(element.get("template", ""))) is not None:
@@ -75,7 +78,10 @@ def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> st
 
 
 def _effective_values(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str, str] | None:
-    """Return the values that the scheduler computes for the first resource in `names`, or None, as for a template."""
+    """Return the parameter or attribute values that the scheduler computes for the first resource in `names`.
+
+    Return None if the scheduler does not know the resource, for example because it is a template.
+    """
     # Omit the status, which is most of the CIB: agents run this query in every monitor.
     document = Document(without_status(copy.cib))
     try:

@@ -50,7 +50,7 @@ Store = Callable[[Element], None]
 
 
 def read(source: str) -> bytes:
-    """Return the decompressed contents of a source. Raise Failure if it cannot be read."""
+    """Return the decompressed CIB from the input that the command line selected. Raise Failure if it cannot be read."""
     if source == LIVE:
         return open_backend().read()
     if source == STANDARD_INPUT:
@@ -59,12 +59,12 @@ def read(source: str) -> bytes:
 
 
 def name_of(source: str) -> str:
-    """Return the name of a source for use in messages."""
+    """Return the name of the CIB input for use in messages."""
     return {LIVE: "the cluster's CIB", STANDARD_INPUT: "standard input"}.get(source, source)
 
 
 def place_to_write_back(source: str) -> Store:
-    """Return a function that overwrites the source.
+    """Return a function that writes the simulation's result back to the CIB input.
 
     Raise Failure for the live CIB, which a simulation never changes.
     """

@@ -139,7 +139,10 @@ def _will_fence(client: Client, name: str) -> bool:
 
 
 def _action_and_timeout(document: Document) -> tuple[Literal["off", "reboot"], int]:
-    """Return the cluster's fencing action and timeout. Using them lets the fencer merge this request with its own."""
+    """Return the cluster's configured fencing action and timeout.
+
+    Using the same values lets the fencer merge DLM's request with one that the cluster makes itself.
+    """
     options = cluster_options(document)
     is_reboot = EffectiveOptions(options.values).word("fencing-action") == "reboot"
     return "reboot" if is_reboot else "off", options.stonith_timeout_ms

@@ -52,7 +52,10 @@ def main_takeover(argv: list[str] | None = None) -> int:
 
 
 def share_held() -> str:
-    """Return which resources run on this node: all, local, foreign or none. Raise BackendError on error."""
+    """Return which resources run on this node, in classic Heartbeat's terms: all, local, foreign or none.
+
+    Raise BackendError on error.
+    """
     backend = live_backend()
     return held(read_copy(backend), own_name(backend))
 

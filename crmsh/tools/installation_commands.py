@@ -86,7 +86,9 @@ def _uninstall(_call: ToolCall) -> int:
 
 
 def _stop_all() -> None:
-    """Stop the node and its auxiliary services, which could not shut down cleanly without their units."""
+    """Stop the node and its auxiliary services, which could not shut down cleanly once their systemd units
+    are removed.
+    """
     node_service_control.run_program(
         [*node_service_control.own_command(entry_points.HEARTBEAT_COMMAND), "stop"],
         seconds=node_service_control.STOP_S_MAX,

@@ -15,7 +15,7 @@ _MEMBER, _ONLINE = "in_ccm", "crmd"
 
 
 def convert_timestamps(answer: Element) -> None:
-    """Replace membership timestamps with the legacy values.
+    """Replace the `in_ccm` and `crmd` timestamps in node states with legacy values, such as `true` and `online`.
 
     A pending node keeps its timestamp, because the scheduler needs it if the output is used as its input.
     """
@@ -28,12 +28,18 @@ def convert_timestamps(answer: Element) -> None:
 
 
 def needs_conversion(asked: Request) -> bool:
-    """Return whether a query's XPath may refer to `in_ccm` or `crmd`, and so must run on a converted document."""
+    """Return whether a query's XPath may refer to `in_ccm` or `crmd`.
+
+    Their timestamps must then be converted to the legacy values before the query runs.
+    """
     return _MEMBER in asked.xpath or f"@{_ONLINE}" in asked.xpath
 
 
 def search(data: bytes, asked: Request) -> bytes:
-    """Run a query on the whole CIB after converting its timestamps. Raise CibError on failure."""
+    """Run a query on the whole CIB after converting the `in_ccm` and `crmd` timestamps to the legacy values.
+
+    Raise CibError on failure.
+    """
     document = Document.from_bytes(data, "the CIB")
     convert_timestamps(document.root)
     return query(document, asked)

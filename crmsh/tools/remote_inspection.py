@@ -14,7 +14,10 @@ from manage.actions.remote_node_requests import JoinedMachine
 
 
 def main() -> None:
-    """Read the machine and the request from standard input, and write the machine's answer to standard output."""
+    """Relay a health inspection to a remote or guest node.
+
+    Read the node and the request from standard input, and write the node's answer to standard output, both as JSON.
+    """
     try:
         machine, request = from_json(sys.stdin.buffer.read(), tuple[JoinedMachine, Inspect])
         sys.stdout.buffer.write(msgspec.json.encode(inspect_machine(machine, request)))

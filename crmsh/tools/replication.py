@@ -11,7 +11,10 @@ from manage.replication.redis import RedisQuery, query_redis
 
 
 def main() -> None:
-    """Read the query from standard input and write the instance's state to standard output."""
+    """Report the replication state of a local Redis instance.
+
+    Read the query from standard input and write the result to standard output, both as JSON.
+    """
     try:
         query = from_json(sys.stdin.buffer.read(), RedisQuery)
     except msgspec.MsgspecError as error:

@@ -131,7 +131,10 @@ def _node(call: ToolCall, key: str) -> str:
 
 
 def _check_known(target: str) -> None:
-    """Raise Failure for an unknown node. After a typo, the user would wrongly assume that recovery is under way."""
+    """Raise Failure if the target node is unknown.
+
+    Otherwise a user who mistyped the name would wrongly assume that recovery is under way.
+    """
     document = open_backend().parsed()
     # The cluster may still be waiting to fence a node that was removed from the configuration.
     known = [element.get("uname", "") for element in document.root.iter("node", "node_state")]
@@ -187,7 +190,7 @@ def _devices_for(call: ToolCall, target: str) -> list[str]:
 
 
 def _ask_device(call: ToolCall, question: Question, name: str) -> list[str]:
-    """Return the names that one device reports. Raises Failure if the device fails."""
+    """Query one fence device, and return any node names in its answer. Raises Failure if the device fails."""
     backend = open_backend()
     known = [each.id for each in fencing_devices(backend.parsed())]
     if name not in known:
@@ -270,7 +273,7 @@ def _history(call: ToolCall) -> int:
 
 
 def _last_fenced(call: ToolCall, target: str, records: list[FencingView]) -> None:
-    """Print Pacemaker's sentence, which crmsh's crash_test parses."""
+    """Print when a node was last fenced. The wording matches Pacemaker's, because crmsh's crash_test parses it."""
     if not records:
         if not call.given.has("quiet"):
             call.print_text(f"Node {target} has never been fenced\n")

@@ -15,7 +15,10 @@ SECONDS_MAX = 20
 
 
 def main() -> None:
-    """Run the checks. Each result is flushed immediately, so that it survives a later timeout."""
+    """Run this node's checks for `crm cluster health`, and print one JSON line per result.
+
+    Each line is flushed immediately, so that it is not lost if a later check times out.
+    """
     signal.alarm(SECONDS_MAX)
     backend = LiveBackend()
     for sight in inspect_local_node(backend.read, own_name(backend)):

@@ -7,7 +7,10 @@ from host.install import unit_stop_hooks
 
 
 def main(unit: str) -> None:
-    """Propagate a unit's stop to the other unit. An error from systemd is logged but does not fail the unit."""
+    """Propagate the stop of the systemd unit `pacemaker` to the unit `heartbeat`, or the reverse.
+
+    An error from systemd is logged but does not fail the unit.
+    """
     if unit == unit_stop_hooks.PACEMAKER:
         refusal = unit_stop_hooks.on_pacemaker_stop()
     else:

@@ -20,11 +20,16 @@ _FILES_MIN = 64
 
 
 class IncompatibleCaller(Exception):
-    """Raised when a worker cannot act for the caller, which must then run the tool itself."""
+    """Raised when a pre-forked worker cannot run a tool for the calling process, which must then run the tool
+    itself.
+    """
 
 
 class ProcessAttributes:
-    """The workers' own process attributes, read once before forking and compared with each caller's."""
+    """The privileges, namespaces and other attributes of the pre-forked tool workers.
+
+    They are read once before forking, and compared with those of each process that asks a worker to run a tool.
+    """
 
     def __init__(self) -> None:
         self._view = _namespaces(os.getpid())
@@ -36,9 +41,9 @@ class ProcessAttributes:
         self._processors = os.sched_getaffinity(0)
 
     def caller(self, connection: socket.socket) -> int:
-        """Return the peer's PID.
+        """Return the PID of the process at the other end of the connection.
 
-        Raise NotAlike unless it has the same user, privileges, namespaces and security label.
+        Raise IncompatibleCaller unless it has the same user, privileges, namespaces and security label as this process.
         """
         data = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
         pid, user, _ = _CREDENTIALS.unpack(data)
@@ -52,7 +57,10 @@ class ProcessAttributes:
         return int(pid)
 
     def adopt(self, pid: int) -> None:
-        """Adopt the attributes that a child of the caller would inherit. Raise NotAlike if that is not permitted."""
+        """Give this worker the process attributes that a child of the process `pid` would inherit.
+
+        Raise IncompatibleCaller if that is not permitted.
+        """
         try:
             self._adopt(pid)
         except (OSError, ValueError):

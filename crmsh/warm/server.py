@@ -47,7 +47,7 @@ INSTALLED = _stamp()
 
 
 def main() -> None:
-    """Serve tool calls until standard input is closed."""
+    """Run the server that executes command-line tools in pre-forked workers, until standard input is closed."""
     reset_priority()
     os.chdir("/")
     os.umask(0o077)

@@ -41,7 +41,7 @@ _UNFLUSHED = 120
 
 
 class LaunchedCall:
-    """A launcher's request: arguments, environment, umask and file descriptors."""
+    """A request to run a command-line tool in a worker: its arguments, environment, umask and file descriptors."""
 
     __slots__ = ("arguments", "descriptors", "environment", "mask")
 
@@ -54,10 +54,10 @@ class LaunchedCall:
 def handle_call(
     connection: socket.socket, tools: Mapping[str, Main], likeness: ProcessAttributes, taken: Callable[[], object]
 ) -> None:
-    """Run one call and exit, after calling `taken` to mark this worker as busy.
+    """Run one command-line tool in this pre-forked worker for the connected launcher program, and then exit.
 
-    Return instead if the call is declined without changing this process. Raise OSError if the launcher has
-    disconnected.
+    `taken` is called first, to mark the worker as busy. If the request is declined before the process has changed, the
+    function returns instead of exiting. Raise OSError if the launcher has disconnected.
     """
     connection.settimeout(REQUEST_TIMEOUT_S)
     connection.sendall(GREETING)
@@ -126,7 +126,10 @@ def _adopt_environment(request: LaunchedCall, errors: str) -> None:
 
 
 def release_streams() -> None:
-    """Release the standard streams and the working directory. The caller may wait for EOF or unmount the directory."""
+    """Release the calling process's standard streams and working directory.
+
+    The caller may be waiting for EOF on the streams, or may want to unmount the directory.
+    """
     os.chdir("/")
     nowhere = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
     _put_in_place([nowhere] * 3)
@@ -142,7 +145,7 @@ def _close_all_but(kept: int) -> None:
 
 
 def _run(tool: Main) -> int:
-    """Run a tool and return its exit code. Raise NotAlike if the tool needs its own process."""
+    """Run a tool and return its exit code. Raise IncompatibleCaller if the tool cannot run in a pre-forked worker."""
     try:
         code = tool()
     except tool_runner.OwnProcessNeeded:
@@ -170,7 +173,10 @@ def _put_in_place(descriptors: list[int] | tuple[int, ...]) -> None:
 
 
 def _error_handler(environment: dict[bytes, bytes]) -> str:
-    """Return the encoding error handler for the caller's locale (PEP 538, 540). Raise NotAlike unless it is UTF-8."""
+    """Return the encoding error handler that Python would use in the caller's locale (PEP 538, 540).
+
+    Raise IncompatibleCaller unless the encoding is UTF-8.
+    """
     locale = next((value for name in (b"LC_ALL", b"LC_CTYPE", b"LANG") if (value := environment.get(name))), b"C")
     if locale in (b"C", b"POSIX"):
         return "surrogateescape"
@@ -198,7 +204,10 @@ _watched: socket.socket | None = None
 
 
 def _watch(connection: socket.socket | None) -> None:
-    """Enable SIGIO for data from the launcher. None stops the forwarding of signals."""
+    """Start forwarding the signals that the tool's launcher reports over `connection`, using SIGIO.
+
+    Pass None to stop forwarding.
+    """
     global _watched
     _watched = connection
     if connection is not None:

@@ -19,7 +19,9 @@ _PID = struct.Struct("i")
 
 
 def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: int) -> None:
-    """Keep `ready` idle workers until the descriptor `end` becomes readable."""
+    """Maintain a pool of `ready` idle worker processes for running tools, until the descriptor `end` becomes
+    readable.
+    """
     taken, taker = os.pipe()
     end_of_all, lifeline = os.pipe()
     waiting: set[int] = set()
@@ -52,7 +54,7 @@ def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: i
 
 
 def _wait(listener: socket.socket, carry_out: CallHandler, end: int, taker: int) -> NoReturn:
-    """Wait for a call in a forked worker, and exit afterwards."""
+    """In a forked worker, wait for a request to run a tool, handle it and exit."""
     try:
         os.setsid()
         release_streams()

@@ -82,7 +82,9 @@ class HaConfig:
         return Timing(self.keepalive, self.warntime, self.deadtime, self.initdead)
 
     def ties(self) -> Tiebreakers:
-        """Return the settings that decide whether a node may continue without its peer."""
+        """Return the tiebreaker settings, which decide whether a node of a two-node cluster may continue without its
+        peer.
+        """
         return Tiebreakers("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
 
     def settings(self) -> ClusterSettings:
@@ -232,7 +234,7 @@ class _Parser:
             self.report("warning", number, "unknown directive, the line is ignored", words[0], expected)
 
     def check(self, local_node: str) -> None:
-        """Check the rules that involve more than one line."""
+        """Validate the ha.cf settings that depend on each other across several lines."""
         if "engine" in self.draft.failed:
             return  # the remaining rules depend on the cluster stack
         if self.draft.engine == "corosync":

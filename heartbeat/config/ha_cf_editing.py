@@ -17,10 +17,10 @@ class CannotChange(ValueError):
 
 
 def without_node(text: str, node: str, addresses: Collection[str] = (), own: Iterable[tuple[str, str]] = ()) -> str:
-    """Return the text with a node removed from the `node`, `stonith_host` and `ucast` lines.
+    """Return the text of ha.cf with a node removed from the `node`, `stonith_host` and `ucast` lines.
 
-    The last `ucast` line of each link is kept, because new nodes are inserted after it. Its address is replaced by the
-    local one from `own`, a list of (device, address) pairs, if there is one.
+    A link's only remaining `ucast` line is kept, because lines for new nodes are inserted after it. That line gets this
+    node's own address instead, if `own`, a list of (device, address) pairs, has one for the link.
     """
     lines = [_without(line, node) for line in _lines(text)]
     leaving = [node, *map(canonical_address, addresses)]
@@ -113,9 +113,10 @@ def without_directives(text: str, names: Collection[str]) -> str:
 
 
 def _device_here(lines: list[str], address: str) -> str:
-    """Return the local interface whose peers share the longest prefix with `address`, or an empty string.
+    """Return the local interface through which to reach a new node's `address`, or an empty string.
 
-    Interface names can differ between nodes, so the name used by the new node may not apply here.
+    This is the interface whose `ucast` addresses share the longest prefix with it. Interface names can differ between
+    nodes, so the name used by the new node may not apply here.
     """
     near: dict[str, int] = {}
     for index, device, _ in _ucast_lines(lines):

@@ -23,14 +23,15 @@ def lost_peers(old: Keys, new: Keys, peers: Mapping[str, Keys]) -> list[str]:
 
 
 def disconnection(node: str, lost: list[str]) -> str:
-    """Describe the result of `lost_peers`."""
+    """Return the message that a node's new authkeys would disconnect it from the peers in `lost`."""
     return f"the keys in authkeys on {node} would disconnect it from {', '.join(lost)}, and a node could be fenced"
 
 
 def key_conflicts(trials: Mapping[str, FilesTaken]) -> dict[str, str]:
-    """Return, by member, why it must not load its authkeys while the others still use their present keys.
+    """Return an error for each member that would lose contact with others by loading its new authkeys first.
 
-    Members never switch at the same instant, so identical new files are not enough.
+    Members never switch keys at the same instant, so even identical new files must be compatible with the keys now in
+    use.
     """
     running = {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
     conflicts = {}

@@ -117,9 +117,10 @@ def _own_id() -> int:
 
 
 def _reload_without(leaving: int) -> None:
-    """Reload Corosync once the removed node has left the ring.
+    """Reload Corosync once the node that is being removed has left the ring.
 
-    The requester may be gone by then. An earlier reload would stall the ring until the removed node timed out.
+    The client that requested the removal may be gone by then. An earlier reload would stall the ring until the removed
+    node timed out.
     """
     until = time.monotonic() + _LEAVES_S_MAX
     with suppress(CorosyncError), Cmap() as cmap, Cfg() as cfg:

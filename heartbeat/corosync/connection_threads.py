@@ -46,7 +46,7 @@ Connected = Mapping[int, frozenset[int]]
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """The daemon's event loop, priority and error callback, shared by all handle threads."""
+    """The daemon's event loop, scheduling priority and error callback, shared by the threads that talk to Corosync."""
 
     loop: asyncio.AbstractEventLoop
     priority: int | None
@@ -73,7 +73,7 @@ class _Worker(ABC):
             self._bell.send(b"!")
 
     def close(self) -> None:
-        """Ask the thread to release its handle and exit once the current library call returns."""
+        """Ask the thread to close its Corosync connection and exit once the current library call returns."""
         self._is_closed = True
         self._bell.close()
 
@@ -83,7 +83,7 @@ class _Worker(ABC):
 
     @abstractmethod
     def _work(self) -> None:
-        """Serve the Corosync handle until it is closed. Raises CorosyncError."""
+        """Process the events of this thread's Corosync connection until it is closed. Raises CorosyncError."""
 
     def _run(self) -> None:
         if self._owner.priority is not None:
@@ -134,7 +134,10 @@ class GroupHandle(_Worker):
         changed: Callable[[GroupChanged | RingChanged], None],
         before: "GroupHandle | None" = None,
     ) -> None:
-        """`before` is the previous handle, which must leave the group before this one joins."""
+        """Create the thread that connects to the Corosync process group `name`.
+
+        `before` is the previous such thread, which must leave the group before this one joins.
+        """
         super().__init__("group", owner)
         self._name, self._delivered, self._changed, self._before = name, delivered, changed, before
         self._outbox: deque[bytes] = deque()
@@ -184,7 +187,10 @@ class GroupHandle(_Worker):
                 self._wait_for_input(None if is_taken else again_s, descriptor)
 
     def _send_some(self, group: Group) -> bool:
-        """Send queued messages up to the window limit. Return False if Corosync asked for a retry."""
+        """Send queued messages to the process group, up to the limit on messages in transit.
+
+        Return False if Corosync asked for a retry.
+        """
         while self._outbox and self._under_way < UNDER_WAY_MAX and not self._is_closed:
             if not group.send(self._outbox[0]):
                 return False

@@ -23,7 +23,10 @@ class RingNode(msgspec.Struct, frozen=True):
 
 
 class RingSettings(msgspec.Struct, frozen=True):
-    """The settings of the running Corosync. As an event, this means that Corosync reloaded its configuration."""
+    """The settings of the running Corosync.
+
+    They are also delivered as an event when Corosync reloads its configuration.
+    """
 
     node: int
     """This node's id."""
@@ -70,7 +73,10 @@ class GroupDelivered(msgspec.Struct, frozen=True, tag=True):
 
 
 class QuorumSaid(msgspec.Struct, frozen=True, tag=True):
-    """The quorum state of a ring, reported at startup, for each new ring and on each change."""
+    """Event: Corosync reported whether a ring has quorum.
+
+    It does so at startup, for each new ring and on each change.
+    """
 
     ring: RingId
     quorate: bool
@@ -85,7 +91,10 @@ class LastWordHeard(msgspec.Struct, frozen=True, tag=True):
 
 
 class CorosyncPaused(msgspec.Struct, frozen=True, tag=True):
-    """Corosync was unresponsive for longer than the token timeout. This precedes any later event from Corosync."""
+    """Event: Corosync was unresponsive for longer than the token timeout.
+
+    It is delivered before any event that Corosync sends after the pause.
+    """
 
     duration_ms: int
 
@@ -110,11 +119,14 @@ CorosyncEvent = (
 
 
 class JoinGroup(msgspec.Struct, frozen=True, tag=True):
-    """Join the process group with a new handle. Retry while Corosync is busy or still lists the previous handle."""
+    """Join the Corosync process group on a new connection.
+
+    Retry while Corosync is busy or still lists this process's previous connection as a member.
+    """
 
 
 class LeaveGroup(msgspec.Struct, frozen=True, tag=True):
-    """Leave the process group and close the handle, discarding pending events and unsent messages."""
+    """Leave the Corosync process group and close the connection, discarding pending events and unsent messages."""
 
 
 class Multicast(msgspec.Struct, frozen=True, tag=True):

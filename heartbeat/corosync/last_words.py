@@ -9,7 +9,10 @@ from heartbeat.corosync.messages import CRASH_ANNOUNCER_GROUP
 
 
 class GroupSender:
-    """Sends crash announcements through Corosync on a best-effort basis, reconnecting if Corosync restarts."""
+    """Tells the other nodes through Corosync that this node's heartbeat daemon has crashed.
+
+    Delivery is not guaranteed. The sender reconnects if Corosync restarts.
+    """
 
     def __init__(self) -> None:
         self._open = contextlib.ExitStack()
@@ -17,7 +20,7 @@ class GroupSender:
         self._has_joined = False
 
     def send(self, word: bytes) -> None:
-        """Send one announcement to the process group, without retrying."""
+        """Send one notice of the heartbeat daemon's crash to the Corosync process group, without retrying."""
         try:
             if self._group is None:
                 self._group = self._open.enter_context(Group(CRASH_ANNOUNCER_GROUP, lambda *_: None, lambda _: None))

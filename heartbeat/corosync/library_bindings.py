@@ -382,7 +382,10 @@ class Quorum(_Handle):
     PREFIX = "quorum"
 
     def __init__(self, said: Callable[[RingId, bool], None]) -> None:
-        """`dispatch` calls `said` with the current quorum state, and then on every change."""
+        """Subscribe to Corosync's quorum notifications.
+
+        `dispatch` calls `said` with the current quorum state, and then on every change.
+        """
 
         def notify(_handle: int, quorate: int, ring: _RingId, *_: object) -> None:
             self._called.append(functools.partial(said, RingId(ring.seq, ring.nodeid), bool(quorate)))
@@ -435,7 +438,10 @@ class Group(_Handle):
         delivered: Callable[[Process, bytes], None],
         changed: Callable[[GroupChanged | RingChanged], None],
     ) -> None:
-        """`dispatch` calls `delivered` for each message and `changed` for each membership change."""
+        """Connect to Corosync's process group service, for the group `name`.
+
+        `dispatch` calls `delivered` for each message and `changed` for each membership change.
+        """
         self._name = _GroupName(len(name), name.encode())
 
         def deliver(_handle: int, _name: int, node: int, pid: int, data: int, size: int) -> None:

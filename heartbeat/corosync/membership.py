@@ -22,7 +22,7 @@ That is twice the pause after which the peer rejoins by itself. The count does n
 
 
 class Agreed(msgspec.Struct, frozen=True):
-    """A view that all its members have proposed."""
+    """A cluster membership (view) that is agreed, because all its members have proposed it."""
 
     view: View
     ring: RingId
@@ -40,10 +40,16 @@ class Succession(msgspec.Struct, frozen=True):
 
 
 class GroupViews:
-    """Tracks the process group's members, their latest status messages, this node's proposal and the installed view."""
+    """Agrees on cluster memberships (views) with the other members of the Corosync process group.
+
+    It tracks the group's members, their latest status messages, this node's proposed view and the view in effect.
+    """
 
     def __init__(self, me: Member, node: int, voted: int) -> None:
-        """Only view numbers greater than `voted` may be proposed."""
+        """Create the membership tracker for this node.
+
+        It proposes only membership view numbers greater than `voted`.
+        """
         self._me = me
         self._node = node
         self._voted = voted
@@ -82,7 +88,10 @@ class GroupViews:
         return tuple(sorted(self._ignored))
 
     def incarnation_of(self, process: Process) -> Member | None:
-        """Return a process's incarnation, or None if it has sent no status message or is ignored."""
+        """Return the node name and generation of a process in the Corosync group.
+
+        Return None if the process has sent no status message or is being ignored.
+        """
         standing = self._said.get(process)
         return None if standing is None else standing.sender
 
@@ -95,9 +104,9 @@ class GroupViews:
                 self._gone(standing.sender, now)
 
     def group_changed(self, members: tuple[Process, ...], left: tuple[Departure, ...], now: Milliseconds) -> bool:
-        """Record a group change and return whether any process joined.
+        """Record a change in the Corosync process group, and return whether any process joined.
 
-        A process in both lists has left and rejoined.
+        A process in both `members` and `left` has left and rejoined.
         """
         for process in sorted({each.process for each in left} | (self._turns.keys() - set(members))):
             self.ignore(process, now)
@@ -133,14 +142,15 @@ class GroupViews:
         self.ignore(process, now)
 
     def record_status(self, process: Process, standing: Standing) -> None:
-        """Record a status message, which may be this node's own."""
+        """Store the latest status message of a process in the Corosync group, which may be this node's own process."""
         self._said[process] = standing
         self.record_activity(process)
 
     def record_activity(self, process: Process, *, is_busy: bool = False) -> None:
-        """Reset a process's silence counter after it sent a message.
+        """Record that a group member sent a message, so that it is not declared unresponsive.
 
-        A process that owes a proposal is not credited, unless it is still sending a fragmented message (`is_busy`).
+        The message does not count if the member has yet to match this node's membership proposal, unless the member is
+        still sending a fragmented message (`is_busy`).
         """
         standing = self._said.get(process)
         theirs = standing.proposal.number if standing is not None and standing.proposal is not None else 0
@@ -148,7 +158,9 @@ class GroupViews:
             self._turns[process] = 0
 
     def complete_round(self) -> tuple[Process, ...]:
-        """Count one completed status round and return the processes that are now unresponsive."""
+        """Count one completed round of status messages, and return the group members that have been silent for too
+        many.
+        """
         for process in self._turns:
             self._turns[process] += 1
         return tuple(
@@ -165,12 +177,14 @@ class GroupViews:
 
     @property
     def is_settled(self) -> bool:
-        """Whether the installed view is the last one that this node has proposed."""
+        """Whether the membership view in effect is the last one that this node proposed, so that no change is
+        pending.
+        """
         return self.view is not None and self.proposal is not None and self.proposal.number == self.view.number
 
     @property
     def proposed(self) -> int:
-        """The view number of this node's current proposal, or 0.
+        """The number of the membership view that this node currently proposes, or 0.
 
         No other view can be installed without a new proposal.
         """
@@ -182,11 +196,14 @@ class GroupViews:
         return all(there.get(node) in incarnations for node in nodes)
 
     def renew(self) -> None:
-        """Require a new view, even with the same members, because the current one can no longer meet its guarantees."""
+        """Force agreement on a new membership view, even with the same members.
+
+        Call this when the guarantees of the current view can no longer be met.
+        """
         self._is_void = True
 
     def number_due(self) -> int | None:
-        """Return the view number to propose now, or None.
+        """Return the number of the membership view that this node should propose now, or None.
 
         This is a peer's higher number if there is one, or the next number after a membership change.
         """
@@ -201,7 +218,10 @@ class GroupViews:
         return last + 1 if mine is None or self._is_void or (mine.ring, mine.nodes) != (self.ring, nodes) else None
 
     def propose(self, number: int, *, writes: bool) -> None:
-        """Propose a view number that is already stored on disk. No view with a lower number is installed afterwards."""
+        """Propose a new membership view.
+
+        Its `number` must already be stored on disk. No view with a lower number is installed afterwards.
+        """
         assert self.ring is not None
         companions = tuple(Companion(member, since) for member, since in self._since.items())
         origin = 0 if self.view is None else self.view.number
@@ -209,7 +229,7 @@ class GroupViews:
         self._is_void = False
 
     def agreed(self) -> Agreed | None:
-        """Return the view that all its members have proposed and that is not yet installed, or None."""
+        """Return the next membership view once all its members have proposed it, or None if no new view is agreed."""
         mine = self.proposal
         if mine is None or self.is_settled or self.number_due() is not None:
             return None
@@ -230,9 +250,9 @@ class GroupViews:
         }
 
     def install(self, view: View, now: Milliseconds) -> Succession:
-        """Install an agreed view and return the departures.
+        """Put an agreed membership view into effect, and return the members that left or were lost.
 
-        A member that was meanwhile in a view without this node is reported as lost, and joins again.
+        A member that has meanwhile been in a view without this node is reported as lost and as newly joined.
         """
         assert self.proposal is not None
         said = self._proposed(self.proposal)
@@ -255,7 +275,7 @@ class GroupViews:
         return succession
 
     def _stayed(self, theirs: Proposal) -> bool:
-        """Return whether every view that the peer installed after this node's current view included this node."""
+        """Return whether a peer has kept this node in every membership view since this node's current one."""
         assert self.view is not None
         number = self.view.number
         return theirs.origin <= number or any(

@@ -53,13 +53,17 @@ class _Inbox:
 
 
 class GroupDelivery:
-    """Delivers each message once, in its sender's order and within its view.
+    """Delivers controller messages over Corosync exactly once, in order, and in the membership view of their sending.
 
-    On failure, `StreamBroken` ends the view.
+    If that fails, it emits `StreamBroken`, which ends the view.
     """
 
     def __init__(self, me: Member, message_max: int, payload_max: int, patience_ms: int) -> None:
-        """A stream is considered broken if an announced message makes no progress for `patience_ms`."""
+        """Set up the delivery of controller messages for this node.
+
+        A peer's TCP stream is considered broken if a message that the peer announced makes no progress for
+        `patience_ms`.
+        """
         self._me = me
         self._message_max = message_max
         self._payload_max = payload_max
@@ -87,7 +91,7 @@ class GroupDelivery:
         return effects
 
     def end(self, now: Milliseconds) -> list[DeliveryEffect]:
-        """Close all streams because this incarnation has ended."""
+        """Close all TCP streams to peers, because this run (incarnation) of the messaging layer has ended."""
         self._view, self._inboxes = None, {}
         self._outbox.clear()
         return self.stream(LifeChanged(Member(self._me.name, self._me.generation + 1)), now)
@@ -101,7 +105,10 @@ class GroupDelivery:
     # sending
 
     def transmit(self, message: Transmit, now: Milliseconds) -> list[DeliveryEffect]:
-        """Send a message for the controller, or drop it if its view has ended."""
+        """Send a controller's message to other members.
+
+        Drop it if the membership view that it was meant for has ended.
+        """
         if self._view is None or message.view != self._view.number or not self._receivers(message.to):
             return []
         self._outbox.append(message)
@@ -145,10 +152,10 @@ class GroupDelivery:
     # receiving
 
     def carried(self, sender: Member, carried: Carried, proposed: int, now: Milliseconds) -> list[DeliveryEffect]:
-        """Handle a message or fragment that the process group delivered.
+        """Handle a controller message, or a fragment of one, that the Corosync process group delivered.
 
         Corosync may deliver messages in a later ring than they were sent in, and may lose some in between. `proposed`
-        is the last view number that this node proposed. No later view can include this node.
+        is the number of the last membership view that this node proposed. No later view can include this node.
         """
         number = 0 if self._view is None else self._view.number
         if carried.view > number:

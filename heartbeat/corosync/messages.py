@@ -27,14 +27,19 @@ class Process(msgspec.Struct, frozen=True, order=True, array_like=True):
 
 
 class Companion(msgspec.Struct, frozen=True, array_like=True):
-    """A member that has been in all of the sender's views since view number `since`."""
+    """Part of a membership proposal: a member that has been in all of the sender's membership views since
+    view `since`.
+    """
 
     member: Member
     since: int
 
 
 class Proposal(msgspec.Struct, frozen=True, array_like=True):
-    """A node's proposal for a view. A node proposes each number at most once, and stores it on disk beforehand."""
+    """A node's proposal for a new membership view.
+
+    A node proposes each view number at most once, and stores the number on disk beforehand.
+    """
 
     number: int
     ring: RingId
@@ -70,7 +75,10 @@ class Goodbye(msgspec.Struct, frozen=True, tag="g", array_like=True):
 
 
 class Silent(msgspec.Struct, frozen=True, tag="x", array_like=True):
-    """Declares processes unresponsive. All members ignore them until they have left the group."""
+    """A message that declares members of the Corosync process group unresponsive.
+
+    All other members then ignore those processes until they have left the group.
+    """
 
     processes: tuple[Process, ...]
 
@@ -82,9 +90,10 @@ class Unheard(msgspec.Struct, frozen=True, tag="u", array_like=True):
 
 
 class Carried(msgspec.Struct, frozen=True, tag="c", array_like=True):
-    """A controller message, a fragment of one, or a placeholder for one that is sent over TCP.
+    """A process group message that carries a controller message, a fragment of one, or a notice that one follows by
+    TCP.
 
-    All members receive it, but only those in `to` deliver it.
+    All members receive it, but only those in `to` pass it to their controller.
     """
 
     view: int

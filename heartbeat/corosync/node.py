@@ -84,7 +84,10 @@ GOODBYE_TIMER = "group.goodbye"
 
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
-    """The messaging layer's state machine on Corosync. The I/O shell or the simulator performs its effects."""
+    """The state machine for membership and messaging on Corosync.
+
+    It performs no I/O, but returns effects for the daemon or the simulator to perform.
+    """
 
     def __init__(
         self,
@@ -96,7 +99,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         message_max: int = MESSAGE_BYTES_MAX,
         payload_max: int = PAYLOAD_BYTES_MAX,
     ) -> None:
-        """Create the core from Corosync's settings and the node's saved state.
+        """Create the membership state machine from Corosync's settings and the node's saved state.
 
         `initdead_ms` is how long to wait for starting nodes, including those on which only Corosync runs so far. `ring`
         overrides the corresponding values in `settings`. `message_max` limits controller messages, and `payload_max`
@@ -150,7 +153,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def view(self) -> View | None:
-        """The installed view."""
+        """The cluster membership (view) that is currently in effect."""
         return self._views.view
 
     @property
@@ -160,7 +163,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The peer incarnations that are sending status messages in the group."""
+        """The other nodes, by name and generation, that are sending status messages in the Corosync process group."""
         return tuple(sorted(standing.sender for standing in self._views.peers.values()))
 
     @property
@@ -306,7 +309,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._rejoin("node.paused", reason, now)
 
     def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
-        """Leave the group and start a new incarnation, because the peers may have continued without this node."""
+        """Leave the process group and rejoin as if restarted, because the peers may have continued without
+        this node.
+        """
         if self._lifecycle is not Lifecycle.LIVING:
             return []
         effects: list[CorosyncEffect] = [LeaveGroup()] if self._has_joined else []
@@ -318,9 +323,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [*effects, *self._notify_view_lost(reason, now)] if had_view else effects
 
     def _announce_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """Send the leave announcement, and stay in the group until it is delivered.
+        """Tell the peers that this node is leaving cleanly, and stay in the process group until that message is
+        delivered.
 
-        Leaving the group does not count as a clean leave, and could overtake unsent messages.
+        Merely leaving the group does not count as a clean leave, and the peers could see it before this node's last
+        messages.
         """
         if not self._has_joined:
             return self._end(0, "this node left the cluster")
@@ -420,10 +427,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [Multicast(Silent(silent))] if silent else []
 
     def _declared_silent(self, processes: tuple[Process, ...], now: Milliseconds) -> list[CorosyncEffect]:
-        """Exclude the processes that a `Silent` message lists.
+        """Exclude the group members that a `Silent` message declares unresponsive.
 
-        The message takes effect in delivery order, even for its sender. If two nodes accuse each other, one of them
-        therefore remains.
+        Every node, including the sender, acts on the message only when Corosync delivers it. If two nodes declare each
+        other unresponsive, the first message therefore wins, and one of the nodes remains.
         """
         if self._process in processes:
             return self._rejoin("node.dropped", "the other nodes declared this node unresponsive", now)
@@ -439,9 +446,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
     def _start_round(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """Start the next status round, unless the previous one is unfinished.
+        """Start the next round of status messages, unless the previous round is unfinished.
 
-        Rounds thus pause while the ring stalls.
+        No rounds are therefore counted while the Corosync ring is stalled.
         """
         if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
             reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
@@ -513,10 +520,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return effects
 
     def _postpones_proposal(self, now: Milliseconds) -> bool:
-        """Return whether to postpone proposing a view.
+        """Return whether to postpone proposing a new membership.
 
-        A node that is about to leave resources running admits no new members. Nodes that start together wait for each
-        other, because every view triggers an election.
+        A node that is shutting down and leaving resources running admits no new members. Nodes that start together wait
+        for each other, because every new membership triggers a DC election.
         """
         views = self._views
         if self._is_closed and self.view is not None:

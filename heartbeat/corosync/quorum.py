@@ -54,19 +54,21 @@ class RingQuorum:
         self._unbroken = agreed.writes and self._refused != agreed.ring
 
     def left_view(self) -> None:
-        """Drop quorum because this node is no longer in a view."""
+        """Drop quorum because this node is no longer a cluster member."""
         self._agreed, self._granted, self.result = None, False, NO_QUORUM
 
     def evaluate(self, voters: tuple[str, ...], awaited: tuple[str, ...], *, device_decides: bool) -> Quorum:
-        """Compute and return the quorum of the current view.
+        """Compute and return the quorum state of the current membership.
 
         A gain of quorum is delayed while the `awaited` nodes may be starting, so that they are not fenced for being
         slightly late.
 
-        Configuration changes require a majority of the nodes, or exactly half if the previous view allowed changes.
-        Every later majority overlaps such a set. A quorum device or `last_man_standing` can give quorum to fewer nodes.
+        A quorum device or `last_man_standing` can give quorum to a minority of the nodes, but configuration changes
+        need more. They require a majority, or exactly half if the previous membership allowed changes. Any later
+        majority then includes one of those nodes.
 
-        `device_decides` means that a quorum device arbitrates between rings and that this view covers its whole ring.
+        `device_decides` means that a quorum device chooses between partitions, and that this membership includes every
+        node of its Corosync ring.
         """
         if self._agreed is None:
             return self.result

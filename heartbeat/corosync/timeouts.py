@@ -52,14 +52,18 @@ class Timeouts(Struct, frozen=True):
         return self.device_ms + _STOP_MS if self.device_ms else 0
 
     def stall_ms(self, *, is_new_ring: bool) -> int:
-        """Return the silence after which a ring counts as stuck. It allows for a second loss while a ring forms."""
+        """Return how long the Corosync ring may be silent before it counts as stuck.
+
+        The time allows for the loss of a second node while a new ring is forming.
+        """
         return self.deadtime_ms + (self.silence_ms if is_new_ring else self.deadtime_ms)
 
     def device_arbitrates(self, quorum: QuorumSettings) -> bool:
         """Return whether watchdog fencing can rely on the quorum device to leave only one partition quorate.
 
-        A node that loses the device notices within two of the device's heartbeats, each 0.8 times its `timeout`.
-        That must fit into half the watchdog timeout. With `wait_for_all`, such a node may keep the vote.
+        A node notices the loss of the device within two device heartbeats, each 0.8 times the device's `timeout`. That
+        time must be less than half the watchdog timeout. The result is False with `wait_for_all`, because a node may
+        then keep the device's vote after losing the device.
         """
         if quorum.device is None or quorum.wait_for_all:
             return False

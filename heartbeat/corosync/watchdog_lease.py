@@ -9,14 +9,20 @@ from ipc.time_units import Milliseconds
 
 
 class MinorityLease:
-    """A lease that starts in a majority view and lasts while the node keeps quorum without interruption."""
+    """A time-limited permission to keep feeding the watchdog in a quorate partition that is not a majority.
+
+    It is granted while the node is in a majority, and lasts only while the node keeps quorum without interruption.
+    """
 
     def __init__(self) -> None:
         self._renewed_at: Milliseconds | None = None
         self._applies = False
 
     def renew(self, quorum: Quorum, answered: Milliseconds, timeouts: Timeouts, now: Milliseconds) -> None:
-        """Record that all members of the current view have acknowledged a status message sent at time `answered`."""
+        """Renew the permission to feed the watchdog, if the quorum state allows it.
+
+        `answered` is the send time of a status message that all current members have acknowledged.
+        """
         is_half = quorum.undisputed and 2 * quorum.votes == quorum.expected
         self._applies = is_half or quorum.by_device
         if quorum.basis == "majority":
@@ -27,7 +33,9 @@ class MinorityLease:
             self._renewed_at = None if is_late else max(self._renewed_at, answered)
 
     def revoke(self) -> None:
-        """End the lease until the node is in a majority again."""
+        """Withdraw the permission to feed the watchdog without a majority, until the node has been in a
+        majority again.
+        """
         self._renewed_at = None
 
     def holds(self, timeouts: Timeouts, now: Milliseconds) -> bool:

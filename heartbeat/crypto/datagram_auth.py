@@ -34,10 +34,13 @@ class DatagramRefused(ValueError):
 
 
 class DatagramSealer:
-    """Creates the authenticated datagrams of one incarnation of this node."""
+    """Authenticates this node's outgoing datagrams, for one run (incarnation) of the messaging layer."""
 
     def __init__(self, keys: AuthKeys, me: Member, salt: bytes) -> None:
-        """`salt` is SALT_BYTES of random data, unique to this incarnation."""
+        """Prepare to authenticate outgoing datagrams with the active key.
+
+        `salt` is SALT_BYTES of random data, unique to this run (incarnation) of the messaging layer.
+        """
         assert len(salt) == SALT_BYTES
         self._me = me
         self._salt = salt
@@ -46,7 +49,10 @@ class DatagramSealer:
         self.use(keys.active)
 
     def use(self, key: Key) -> None:
-        """Switch to another key. Sequence numbers continue, because an earlier key may be used again."""
+        """Switch to another key for outgoing datagrams.
+
+        Sequence numbers are not reset, because an earlier key may be used again.
+        """
         name = self._me.name.encode()
         self._prefix = _PREFIX.pack(_MAGIC, key.number, len(name)) + name
         self._seal = derive_seal(key, _context(self._me, self._salt))
@@ -58,9 +64,10 @@ class DatagramSealer:
         return self._seal_as(self._sequence, payload)
 
     def seal_last(self, payloads: Iterable[bytes]) -> tuple[bytes, ...]:
-        """Return datagrams to send, in order, after this daemon has crashed. They supersede those of earlier calls.
+        """Authenticate in advance the datagrams that a helper process sends, in order, if this daemon crashes.
 
-        Their sequence numbers are above any that the daemon uses, so the sender needs no key and never repeats a nonce.
+        They supersede those of earlier calls. The helper needs no key. It never repeats a nonce, because these sequence
+        numbers are above any that the daemon uses.
         """
         sealed = tuple(
             self._seal_as(sequence, payload) for sequence, payload in enumerate(payloads, self._last_sequence)
@@ -119,7 +126,9 @@ class DatagramOpener:
         return OpenedDatagram(member, payload, repeated=not same.overall.accept(sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
-        """Register a sender after the first authenticated datagram of an incarnation, or the first with a new key."""
+        """Store a sender's verification state after its first authenticated datagram since it restarted or changed its
+        key.
+        """
         if known is not None and member == known.member and salt != known.salt:
             raise DatagramRefused(f"two different senders use the name {member.name} and the same generation number")
         if known is not None and member == known.member:
@@ -133,7 +142,7 @@ class DatagramOpener:
 
 
 class _Sender:
-    """The key and replay windows of a node's newest incarnation."""
+    """The key and the replay protection state for verifying one peer's datagrams since that peer last restarted."""
 
     def __init__(self, member: Member, salt: bytes, number: int, seal: Seal) -> None:
         self.member = member

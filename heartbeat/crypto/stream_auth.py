@@ -30,7 +30,10 @@ class StreamHandshake:
     def __init__(
         self, keys: AuthKeys, me: Member, nonce: bytes, expected: str | None, engine: Engine = "heartbeat"
     ) -> None:
-        """`expected` is the peer's name for an outgoing connection, or None for an incoming connection."""
+        """Prepare the authentication handshake for one TCP connection.
+
+        `expected` is the peer's name for an outgoing connection, or None for an incoming connection.
+        """
         assert len(nonce) == NONCE_BYTES
         self._keys = keys
         self._me = me

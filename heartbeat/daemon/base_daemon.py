@@ -116,7 +116,11 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         command_of: CommandOf,
         speaker: str,
     ) -> None:
-        """`command_of` maps a child's name to its command line. `speaker` is the crash announcer's program file."""
+        """Set up the parts of the heartbeat daemon that both cluster stacks share.
+
+        `command_of` maps a child process's name to its command line. `speaker` is the program that notifies the peers
+        if this daemon crashes.
+        """
         self._place = place
         self._config = config
         self._layer = layer
@@ -158,7 +162,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     def _start_background_work(self) -> None:
-        """Start background activity once the core's first event is queued."""
+        """Start the cluster stack's background work. This is called once the state machine's first event is queued."""
 
     @abstractmethod
     def _close(self) -> None:
@@ -167,7 +171,9 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
     @property
     @abstractmethod
     def _pause_ms(self) -> int:
-        """The longest pause of the process that does not start a new incarnation."""
+        """The longest time for which this process may stall before it must rejoin the cluster as if it had
+        restarted.
+        """
 
     @property
     def _lost_after_ms(self) -> int:
@@ -176,7 +182,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     def _decide(self, event: LayerEvent | OwnEvent, now: Milliseconds) -> Sequence[LayerEffect | OwnEffect]:
-        """Pass an event to the core and return its effects."""
+        """Pass an event to the membership state machine, and return the effects (I/O requests) to perform."""
 
     @abstractmethod
     def _perform_own(self, effect: OwnEffect) -> None:
@@ -188,14 +194,14 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     def _check_links(self, now: Milliseconds) -> None:
-        """Check the links and streams. Called several times per deadtime."""
+        """Check the network links and the TCP connections to peers. Called several times per deadtime."""
 
     def _before_timer(self, name: str) -> None:
         """Queue any events that must be handled before the named timer fires."""
 
     @abstractmethod
     def _update_crash_announcer(self, now: Milliseconds) -> None:
-        """Send the current plan to the crash announcer."""
+        """Give the crash announcer process the current messages to send to the peers if this daemon dies."""
 
     @abstractmethod
     def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
@@ -207,7 +213,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     async def _snapshot(self) -> NodeNow:
-        """Return the snapshot of this node that is included in the reply to a trial reload."""
+        """Return this node's health information, which is included in the reply to a dry run of a reload."""
 
     @abstractmethod
     def _links_status(self, now: Milliseconds) -> list[LinkStatus]:
@@ -296,9 +302,11 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
     async def apply_files(
         self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
     ) -> FilesTaken:
-        """Apply ha.cf and authkeys, after the requested change if there is one, unless `risks_of` finds a risk.
+        """Reload ha.cf and authkeys, after making the requested change to them, if any. The reload is rejected if the
+        callback `risks_of` returns any risk.
 
-        A request without a change also reopens the log files. Log rotation relies on a trial doing so.
+        A request without a change also reopens the log files. It does so even in a dry run, which log rotation relies
+        on.
         """
         if take.change is None:
             self._reopen_logs()
@@ -330,7 +338,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         )
 
     def _retime(self) -> None:
-        """Apply changed timeouts to the streams and the periodic tick."""
+        """Apply changed timeouts to the TCP connections to peers and to the interval of the periodic checks."""
         self._streams.user_timeout_ms = self._config.deadtime
         self._cancel_timer("shell.tick")
         self._tick()
@@ -349,7 +357,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
     # events
 
     def queue_event(self, event: LayerEvent | OwnEvent) -> None:
-        """Queue an event for the core."""
+        """Queue an event for the membership state machine."""
         self._queue.append(event)
         if not self._turn_planned:
             self._turn_planned = True
@@ -367,7 +375,8 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             asyncio.get_running_loop().call_soon(self._process_events)
 
     def _notice_pause(self) -> None:
-        """Detect a pause of this process and report it to the core ahead of all queued events.
+        """Detect that this process has stalled, and report it to the membership state machine ahead of all queued
+        events.
 
         After a long pause, the peers may have declared this node lost.
         """
@@ -398,7 +407,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._lost_after_ms / 4000, self._tick)
 
     def _update_crash_announcer_if_due(self) -> None:
-        """Update the crash announcer if an update is due. Doing so between events avoids an extra timer wake-up."""
+        """Refresh the messages that the crash announcer process sends if this daemon dies, if a refresh is due.
+
+        Doing so between events avoids an extra timer wake-up.
+        """
         now = self._alive_at
         if now >= self._crash_plan_due_at:
             self._crash_plan_due_at = now + min(CRASH_PLAN_REFRESH_MS, self._config.deadtime // 4)

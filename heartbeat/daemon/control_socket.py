@@ -52,7 +52,7 @@ class Shell(Protocol):
     """The daemon methods that the control socket calls."""
 
     def queue_event(self, event: ControlEvent) -> None:
-        """Queue an event for the core."""
+        """Queue an event for the membership state machine."""
 
     def status(self) -> Status:
         """Return the daemon's current status."""
@@ -62,7 +62,9 @@ class Shell(Protocol):
         ...
 
     async def reload(self, take: TakeFiles) -> FilesTaken:
-        """Like `apply_files`, for a request that the DC has not checked against the other members."""
+        """Reload ha.cf and authkeys on this node only, for a request that the DC has not checked against the other
+        members.
+        """
         ...
 
     def note(self, note: Note) -> None:
@@ -70,7 +72,10 @@ class Shell(Protocol):
 
 
 class ControlSocket:
-    """Converts client messages into events. For each child process, only the newest connection is used."""
+    """The heartbeat daemon's local socket, which converts client messages into events.
+
+    If crmd or lrmd connects more than once, only its newest connection is used.
+    """
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell

@@ -70,7 +70,10 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         log: Log,
         command_of: CommandOf = module_command,
     ) -> None:
-        """`ring` is Corosync's active configuration. `command_of` maps a child's name to its command line."""
+        """Create the heartbeat daemon for a node that uses Corosync.
+
+        `ring` is Corosync's active configuration. `command_of` maps a child's name to its command line.
+        """
         message_max = limits_of(os.environ).message
         self._file = config
         self._ring = ring
@@ -273,7 +276,10 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
             self._group.close()
 
     def _multicast(self, message: GroupMessage) -> None:
-        """Queue a message for the group. If the queue is full, leave the group, because no message may be skipped."""
+        """Queue a message for the Corosync process group.
+
+        If the queue is full, leave the group, because no message may be skipped.
+        """
         if self._group is None or not self._is_in_group:
             return
         if self._group.waiting_bytes <= self._waiting_max:
@@ -290,8 +296,10 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         return self._links.status()
 
     def _own_status(self, status: Status) -> Status:
-        """Report remote commands as unencrypted if Corosync does not encrypt, because short ones go through
-        Corosync.
+        """Return the daemon's status, with remote commands marked as unencrypted if Corosync does not encrypt its
+        traffic.
+
+        Short commands are sent through Corosync.
         """
         commands = "unencrypted" if status.commands == "on" and not self._ring.is_encrypted else status.commands
         return msgspec.structs.replace(status, commands=commands)

@@ -39,14 +39,17 @@ END_S_MAX = 1.0
 
 
 class CrashAnnouncerProcess:
-    """The daemon's handle to its crash announcer process.
+    """Manages the crash announcer, a helper process that notifies the peers if the heartbeat daemon dies.
 
-    The process always has the latest plan. It also holds the lock that prevents a new incarnation from starting until
-    it has finished.
+    The helper always has the latest messages to send. It also holds a lock that keeps a restarted daemon from rejoining
+    the cluster until the helper has finished.
     """
 
     def __init__(self, directories: NodeDirectories, priority: int | None, log: Log, program: str) -> None:
-        """`program` is the file to run, and `priority` is the real-time priority for sending announcements."""
+        """Set up the helper process that notifies the peers if the heartbeat daemon dies.
+
+        `program` is the file to run, and `priority` is the real-time priority for sending announcements.
+        """
         self._program = program
         self._directories = directories
         self._priority = priority
@@ -58,7 +61,7 @@ class CrashAnnouncerProcess:
         self._not_before = Milliseconds(0)
 
     def seal(self, sealer: DatagramSealer, me: Member, encode: Callable[[LastWord], bytes]) -> None:
-        """Prepare the authenticated crash announcements for the incarnation `me`."""
+        """Prepare the authenticated messages that will notify the peers if this run of the daemon, `me`, crashes."""
         draining, empty, failed = (
             encode(LastWord(me, "emptying", HOLDS_MS)),
             encode(LastWord(me, "empty", 0)),
@@ -71,10 +74,10 @@ class CrashAnnouncerProcess:
         self._words = sealed[:first], sealed[first:second], sealed[second:]
 
     def refresh(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
-        """Start the crash announcer if necessary and send it any change to the plan. Call this periodically.
+        """Start the crash announcer process if necessary, and update the messages that it sends if this daemon dies.
 
-        `understood` means that all peers support crash announcements. Older versions would report them as corrupt
-        packets.
+        Call this periodically. `understood` means that all peers support crash announcements. Older versions would
+        report them as corrupt packets.
         """
         if not self._words:
             return
@@ -170,7 +173,9 @@ class CrashAnnouncerProcess:
 
 
 def _send_plan(connection: socket.socket, plan: CrashAnnouncementPlan) -> None:
-    """Send the plan as a memfd, which has no size limit and arrives atomically."""
+    """Pass the prepared crash messages to the announcer process in a memfd, which has no size limit and arrives
+    atomically.
+    """
     descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
     with open(descriptor, "wb") as file:
         file.write(msgspec.msgpack.encode(plan))

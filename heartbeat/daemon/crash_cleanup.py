@@ -18,7 +18,10 @@ from ipc.log.rotation import reopen_output
 
 
 def run(directories: NodeDirectories) -> int:
-    """Wait for a surviving crash announcer, or stop the resources in its place. Return the exit code."""
+    """Ensure that resources are stopped after the heartbeat daemon has crashed, and return the exit code.
+
+    Wait for the crash announcer process if it is still running. Otherwise stop the resources in its place.
+    """
     try:
         while load_plan(directories.run) is not None and not is_locked(directories.run / "heartbeat.lock"):
             if (lock := take_lock(directories.run / CRASH_ANNOUNCER_LOCK)) is not None:

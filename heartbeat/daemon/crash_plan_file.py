@@ -16,7 +16,9 @@ _NAME = "last-words.plan"
 
 
 class SavedPlan(msgspec.Struct, frozen=True):
-    """The data that another process needs to take over from the crash announcer."""
+    """The saved data with which another process can clean up after a daemon crash if the crash announcer has
+    died too.
+    """
 
     plan: CrashAnnouncementPlan
     environment: dict[bytes, bytes]
@@ -25,7 +27,7 @@ class SavedPlan(msgspec.Struct, frozen=True):
 
 
 def save_plan(run: Path, saved: SavedPlan) -> None:
-    """Replace the file atomically. Raises OSError."""
+    """Save the data for cleaning up after a daemon crash, replacing its file atomically. Raises OSError."""
     temporary = run / f".{_NAME}.new"
     with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
         file.write(msgspec.msgpack.encode(saved))
@@ -33,7 +35,10 @@ def save_plan(run: Path, saved: SavedPlan) -> None:
 
 
 def load_plan(run: Path) -> SavedPlan | None:
-    """Return the saved plan, if there is one. A damaged file yields a plan without messages, so the stops still run."""
+    """Return the saved data for cleaning up after a daemon crash, if any.
+
+    If the file is damaged, the result has no messages for the peers, but the resources are still stopped.
+    """
     try:
         return from_msgpack((run / _NAME).read_bytes(), SavedPlan)
     except FileNotFoundError:
@@ -45,6 +50,6 @@ def load_plan(run: Path) -> SavedPlan | None:
 
 
 def discard_plan(run: Path) -> None:
-    """Delete the saved plan, because no crash cleanup is pending."""
+    """Delete the saved data for cleaning up after a daemon crash, because no cleanup is pending."""
     with contextlib.suppress(OSError):
         (run / _NAME).unlink()

@@ -16,7 +16,10 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class KeyRing:
-    """Holds the keys from authkeys and updates all their users when the keys or the incarnation change."""
+    """Holds the keys from authkeys.
+
+    It updates the components that use them when the keys change or the messaging layer restarts.
+    """
 
     def __init__(self, keys: AuthKeys, streams: StreamHub, will: CrashAnnouncerProcess) -> None:
         self.keys = keys
@@ -27,14 +30,17 @@ class KeyRing:
         self._me: Member | None = None
 
     def set_incarnation(self, me: Member | None) -> None:
-        """Switch to the incarnation `me`. None means that the next incarnation has not begun yet."""
+        """Authenticate messages as `me`, this node's new name and generation.
+
+        None means that the messaging layer is restarting and has no new generation yet.
+        """
         self._me = me
         self._sealer = None if me is None else DatagramSealer(self.keys, me, os.urandom(SALT_BYTES))
         self._streams.set_incarnation(me)
         self._seal_crash_announcements()
 
     def set_keys(self, keys: AuthKeys) -> None:
-        """Switch to new keys without starting a new incarnation."""
+        """Switch to new keys without restarting the messaging layer."""
         self.keys = keys
         self._opener.set_keys(keys)
         self._streams.set_keys(keys)
@@ -47,7 +53,7 @@ class KeyRing:
             self._crash_announcer.seal(self._sealer, self._me, _encode)
 
     def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
-        """Return an authenticated datagram containing the packet, or None between incarnations."""
+        """Return an authenticated datagram containing the packet, or None while the messaging layer is restarting."""
         return None if self._sealer is None else self._sealer.seal(_encode(packet))
 
     def open(self, data: bytes, link: str) -> OpenedDatagram:

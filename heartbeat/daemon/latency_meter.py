@@ -34,12 +34,15 @@ def _clock_us() -> int:
 
 
 class TimeMeter:
-    """Records each day's longest pause and round-trip time, and saves them to a file."""
+    """Records each day's longest daemon stall and longest network round-trip time, and saves them to a file."""
 
     def __init__(
         self, state: Path, peers: Callable[[], tuple[str, ...]], send: Send, note: Callable[[Note], None]
     ) -> None:
-        """`peers` returns the nodes to which an `Echo` can currently be sent."""
+        """Create the meter for daemon stalls and round-trip times.
+
+        `peers` returns the nodes to which an `Echo` can currently be sent.
+        """
         self._path = state / FILE
         self._peers = peers
         self._send = send
@@ -56,7 +59,7 @@ class TimeMeter:
         return None if self._days is None else tuple(map(msgspec.structs.replace, self._days))
 
     def begin(self) -> None:
-        """Resume measuring if it was enabled before the restart."""
+        """Resume the latency measurements if they were enabled before the daemon restarted."""
         try:
             self._days = from_json(self._path.read_bytes(), list[MeasuredDay])
         except FileNotFoundError:

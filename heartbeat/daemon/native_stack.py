@@ -59,7 +59,10 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         log: Log,
         command_of: CommandOf = module_command,
     ) -> None:
-        """`command_of` maps the name of a child process to its command line."""
+        """Create the heartbeat daemon for a node that uses the native cluster stack.
+
+        `command_of` maps the name of a child process to its command line.
+        """
         message_max = limits_of(os.environ).message
         self._packets = PacketReader()
         self._watch = LinkManager(config.deadtime, self._datagram, log.note, self._links_renewed)
@@ -141,7 +144,10 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     @property
     def _pause_ms(self) -> int:
-        """The longest tolerable pause. Peers count deadtime from the last heartbeat, up to one keepalive earlier."""
+        """The longest time for which this process may stall without the peers declaring it lost.
+
+        They count deadtime from the last heartbeat, which can be up to one keepalive interval before the stall.
+        """
         return max(self._config.deadtime - self._config.keepalive, self._config.deadtime // 2)
 
     @property

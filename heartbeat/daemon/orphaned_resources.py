@@ -32,7 +32,9 @@ class OrphanedResources:
         self._replacement: subprocess.Popen[bytes] | None = None
 
     def poll(self) -> Remains:
-        """Start an executor if one is needed, and return the progress of the stops."""
+        """Start lrmd if it is needed to stop the resources after a daemon crash, and return the progress of
+        the stops.
+        """
         run = self._directories.run
         is_replaced = self._replacement is not None and self._replacement.poll() is None
         step = self._stop.next_step(

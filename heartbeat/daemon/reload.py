@@ -80,9 +80,10 @@ class PreparedReload:
 def prepare_reload(
     take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair, open_pings: Callable[[HaConfig], Pings] | None
 ) -> PreparedReload | FilesTaken:
-    """Apply any requested edit to the files and prepare the resulting configuration. This may block.
+    """Apply any requested edit to ha.cf and authkeys, and return the new configuration ready for use. This may block.
 
-    Return a final reply instead for a dry run or an error. `open_pings` is None on Corosync, which has no ping nodes.
+    For a dry run or an error, return the reply to the request instead. `open_pings` is None on Corosync, which has no
+    ping nodes.
     """
     directory = running.directories.config
     try:
@@ -140,7 +141,11 @@ def _answer(
 
 
 def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
-    """Yield the risks that apply to a restart but not to a reload, which keeps the watchdog and any needed link."""
+    """Yield the problems that the new ha.cf would cause at the next restart: lost links to peers, or a missing
+    watchdog.
+
+    A reload does not cause them, because it keeps the watchdog and any link that is still needed.
+    """
     since = Milliseconds(boot_clock() - running.config.deadtime)
     heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
     with suppress(LinkError):  # `check_files` reports names that do not resolve

@@ -14,7 +14,10 @@ OVERRIDE = "to apply the files anyway, run 'heartbeat reload -F'"
 
 
 def ask_member_keys(directories: NodeDirectories, running: AuthKeys) -> dict[str, Keys]:
-    """Return the running keys of the members that report them. Blocks; asks only if authkeys has changed here."""
+    """Ask the members which keys they currently use, and return the answers by node.
+
+    This blocks. The result is empty if the local authkeys file has not changed.
+    """
     if read_authkeys(directories.config / "authkeys").keys not in (None, running):
         with suppress(QueryFailed):
             trials = member_trials(directories)
@@ -23,20 +26,29 @@ def ask_member_keys(directories: NodeDirectories, running: AuthKeys) -> dict[str
 
 
 def counts_votes_by_ha_cf(directories: NodeDirectories) -> bool:
-    """Return whether this node has no stored list of voters. It stores one once it has been part of a majority."""
+    """Return whether this node still computes quorum from the node list in ha.cf.
+
+    It does until it has been part of a majority, when it stores its own list of voting nodes.
+    """
     with suppress(OSError, StateUnreadable):
         return not read_state(directories.state, first_generation=0).nodes
     return True
 
 
 def key_risks(node: str, members: Collection[str], old: Keys, new: Keys, reported: Mapping[str, Keys]) -> list[str]:
-    """Return why `node` must not change its keys. A member that reported none is assumed to use the `old` ones."""
+    """Return the reasons why `node` must not switch from the `old` to the `new` keys.
+
+    A member that did not report its keys is assumed to use the old ones.
+    """
     lost = lost_peers(old, new, {name: reported.get(name, old) for name in members if name != node})
     return [f"{disconnection(node, lost)}: {ADVICE}"] if lost else []
 
 
 def vote_risks(members: Collection[str], voters: Collection[str], new: Collection[str]) -> list[str]:
-    """Return why a quorate node that still counts votes by ha.cf must not switch to a `new` list of nodes."""
+    """Return the reasons why a `new` node list in ha.cf would endanger this node's quorum.
+
+    This applies only to a quorate node that still computes quorum from ha.cf.
+    """
     present = sum(name in members for name in new)
     if len(new) <= len(voters) or 2 * present > len(new):
         return []

@@ -38,7 +38,7 @@ class StateUnreadable(ValueError):
 
 
 class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The file's content, as JSON."""
+    """The JSON content of the heartbeat daemon's state file."""
 
     version: int
     state: DurableState
@@ -106,7 +106,10 @@ def _sync_directory(directory: Path) -> None:
 
 
 class _Checked(msgspec.Struct, frozen=True):
-    """The fields covered by the checksum. They are limited to those of version 0.1.0, so that it can read the file."""
+    """The state file's fields that its checksum covers.
+
+    Only fields known to version 0.1.0 are included, so that this older version can still read the file.
+    """
 
     generation: int
     voted: int

@@ -25,7 +25,7 @@ FAILED = 0
 
 
 class WatchdogFeeder:
-    """Feeds the watchdog for as long as the core allows it."""
+    """Feeds the watchdog for as long as the membership state machine allows it."""
 
     def __init__(
         self, run: Path, node: MessagingLayer[Any], note: Callable[[Note], None], reboot: Callable[[str], None]
@@ -47,7 +47,8 @@ class WatchdogFeeder:
         return self._node.watchdog_now(self.resets_after_ms, self._watchdog.longest_ms if self._watchdog else 0)
 
     async def await_promised_reset(self) -> None:
-        """Wait for the watchdog reset if a crashed daemon had promised one to its peers.
+        """Wait for the watchdog to reset this machine, if the previous daemon crashed while the peers relied on that
+        reset.
 
         Feeding the watchdog would keep resources running here while the peers start them.
         """
@@ -142,7 +143,10 @@ class WatchdogFeeder:
         self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
 
     def _retime(self, watchdog: Watchdog) -> None:
-        """Set the timeout that the core asks for. This also feeds the device. Raises OSError."""
+        """Set the watchdog timeout that the membership state machine requests.
+
+        This also feeds the device. Raises OSError.
+        """
         if not (due_ms := self._node.watchdog_timeout_due()):
             return
         before_ms = self.resets_after_ms
@@ -177,7 +181,10 @@ def clear_reset_promise(run: Path) -> None:
 
 
 def load_reset_promise(run: Path) -> int | None:
-    """Return the watchdog timeout in ms that was promised during this boot, FAILED, or None if there is no record."""
+    """Return the watchdog timeout, in ms, after which the peers expect this node to reset itself.
+
+    Return FAILED if the watchdog failed to reset the machine, or None if nothing was recorded during this boot.
+    """
     try:
         boot, _, time = (run / _FILE).read_text(encoding="ascii").partition(" ")
         return int(time) if boot == _BOOT.read_text(encoding="ascii").strip() else None

@@ -13,7 +13,10 @@ from ipc.time_units import Milliseconds
 
 @dataclass(slots=True, eq=False)
 class RingLink:
-    """A Corosync link, as a `streams.StreamLink`. It has no device, so the routing table selects the interface."""
+    """A Corosync link over whose addresses TCP streams to peers can be opened.
+
+    It names no network interface, so the routing table selects one.
+    """
 
     name: str
     local: str
@@ -36,7 +39,10 @@ class RingLinks:
         """The numbers of the connected links, by peer."""
 
     def set_addresses(self, addresses: Mapping[str, Mapping[int, str]]) -> None:
-        """Update the addresses, given by node and link. A link keeps its streams if its local address is unchanged."""
+        """Update the Corosync addresses, given by node and link.
+
+        A link keeps its TCP connections if its local address is unchanged.
+        """
         before, self.links = self.links, {}
         for number, local in sorted(addresses[self._node].items()):
             link = before.get(number)

@@ -16,7 +16,10 @@ class LinkManager:
     def __init__(
         self, silent_after: Milliseconds, receive: Receive, note: Callable[[Note], None], renewed: Callable[[], None]
     ) -> None:
-        """`receive` is called for each datagram, and `renewed` after links were reopened or closed."""
+        """Create the manager of the UDP links.
+
+        `receive` is called for each datagram, and `renewed` after links were reopened or closed.
+        """
         self.silent_after = silent_after
         self._receive = receive
         self._note = note
@@ -60,7 +63,10 @@ class LinkManager:
         self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._read_batch, link)
 
     def _read_batch(self, link: UdpLink) -> None:
-        """Read the batched datagrams. Continue batching for as long as each read returns some."""
+        """Read the datagrams that have accumulated on a link during a deliberate delay.
+
+        If there were any, delay the next read too, so that it also gets a batch.
+        """
         self._resting.pop(link).cancel()
         if link.receive(self._receive) and self.rest_ms:
             self._delay_read(link)
@@ -68,7 +74,7 @@ class LinkManager:
             self._listen(link)
 
     def catch_up(self) -> None:
-        """Immediately read all datagrams that batching has delayed."""
+        """Immediately read all datagrams that were left waiting so that they could be read in batches."""
         for link in list(self._resting):
             self._read_batch(link)
 
@@ -148,9 +154,10 @@ class LinkManager:
         return any(heard.address == without_zone(address) for link in links for heard in link.heard.values())
 
     def check_links(self, now: Milliseconds) -> None:
-        """Reopen stale links, log silent peers and close retired links. Call this periodically.
+        """Reopen links whose interface has changed, log silent peers, and close links that were removed from ha.cf.
 
-        With redundant links, the failure of one would otherwise go unnoticed until it is needed.
+        Call this periodically. With redundant links, the failure of one would otherwise go unnoticed until it is
+        needed.
         """
         self._renew()
         for link in self.links:

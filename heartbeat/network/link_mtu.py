@@ -55,26 +55,29 @@ class _Peer:
 
 
 class LinkSizes:
-    """The MTU probing state of one link. A black hole is cleared as soon as a full-size probe arrives."""
+    """The MTU probing state of one link.
+
+    A path that was dropping large packets (an MTU black hole) counts as repaired as soon as a full-size probe arrives.
+    """
 
     def __init__(self, name: str) -> None:
-        """`name` is the local node's name."""
+        """Create the MTU probing state for one link. `name` is the local node's name."""
         self._name = name
         self._peers: dict[str, _Peer] = {}
         self._sent_at: Milliseconds | None = None
 
     @property
     def peers(self) -> tuple[str, ...]:
-        """The peers from which probes or reports arrived recently."""
+        """The peers from which MTU probes or probe results arrived recently."""
         return tuple(self._peers)
 
     def record_probe(self, peer: str, size: int, now: Milliseconds) -> None:
-        """Record a received probe. `size` includes all headers."""
+        """Record an MTU probe received from a peer. `size` includes all headers."""
         known = self._peers.setdefault(peer, _Peer(now))
         known.largest = max(known.largest, size)
 
     def record_report(self, report: SizeReport, now: Milliseconds) -> None:
-        """Evaluate a peer's probe round when its report arrives.
+        """Evaluate which of a peer's MTU probes arrived, on receiving the packet that ends its round of probes.
 
         A probe that arrives later counts for the next round.
         """
@@ -94,27 +97,33 @@ class LinkSizes:
                 peer.inward = NarrowPath(name, report.whole, largest)
 
     def black_hole_to(self, name: str) -> NarrowPath | None:
-        """Return the MTU black hole with the lower limit of the two directions, or None if none is known."""
+        """Return the details of the path to or from a peer if it drops large packets, or else None.
+
+        If both directions do, return the one with the lower size limit.
+        """
         peer = self._peers.get(name)
         found = [] if peer is None else [path for path in (peer.inward, peer.outward) if path is not None]
         return min(found, key=lambda path: path.passes, default=None)
 
     def due_at(self, nodes: int) -> Milliseconds:
-        """Return the time of the next probe round in a cluster of the given size."""
+        """Return the time of the next round of MTU probes in a cluster of the given size."""
         if self._sent_at is None:
             return Milliseconds(0)
         hurries = any(peer.is_suspect or peer.wish == "steps now" for peer in self._peers.values())
         return Milliseconds(self._sent_at + round_ms(nodes) // (HURRY if hurries else 1))
 
     def forget_silent(self, nodes: int, now: Milliseconds) -> None:
-        """Discard the results for peers that have stopped sending reports."""
+        """Discard the MTU probe results for peers that have stopped reporting their own results."""
         since = now - FORGOTTEN_AFTER * round_ms(nodes)
         self._peers = {name: peer for name, peer in self._peers.items() if peer.at >= since}
 
     def round(
         self, me: Member, mtu: int, to: Iterable[str], now: Milliseconds
     ) -> tuple[list[tuple[int, tuple[str, ...]]], SizeReport]:
-        """Start a round. Return the (size, recipients) pair of each probe, and the report to send after them."""
+        """Start a round of MTU probes.
+
+        Return the (size, recipients) pair of each probe, and the summary packet to send after them.
+        """
         self._sent_at = now
         whole, to = min(mtu, WHOLE_MAX), tuple(to)
         probes = [(whole, to)]

@@ -10,14 +10,17 @@ from heartbeat.network.links import LinkError, LinkPlan, UdpLink, open_planned, 
 
 @dataclass(slots=True)
 class LinkChanges:
-    """Pending link changes. Prepare them in a worker thread, which resolves names, and call `perform` in the loop."""
+    """The changes to the network links that a reload requires.
+
+    Prepare them in a worker thread, because resolving names can block. Then call `perform` in the event loop.
+    """
 
     opened: list[UdpLink] = field(default_factory=list)
     _stay: list[Callable[[], None]] = field(default_factory=list)
     _retired: list[UdpLink] = field(default_factory=list)
 
     def perform(self) -> list[UdpLink]:
-        """Update the remaining links, mark removed links as retired, and return the new links."""
+        """Update the links that stay configured, mark removed links for closing, and return the new links."""
         for change in self._stay:
             change()
         for link in self._retired:
@@ -34,7 +37,7 @@ class LinkChanges:
         self._stay.append(change)
 
     def schedule_retirement(self, link: UdpLink) -> None:
-        """Schedule the retirement of a link that is no longer configured."""
+        """Schedule a link that is no longer configured to be closed once it is no longer needed."""
         self._retired.append(link)
 
 
@@ -92,7 +95,8 @@ def _set_multicast(link: UdpLink, line: Mcast) -> None:
 def _set_targets(link: UdpLink, plan: LinkPlan, targets: tuple[tuple[str, int], ...], local: str) -> None:
     """Update a unicast link's destinations.
 
-    Active peers whose address was removed are kept as learned destinations; see `heartbeat.network.link_manager`.
+    An address that was removed from ha.cf is still sent to if its peer is active there (see
+    `heartbeat.network.link_manager`).
     """
     _keep(link)
     gone = {address for address, _ in link.targets} - {address for address, _ in targets}

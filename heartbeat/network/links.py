@@ -111,7 +111,9 @@ class UdpLink:
 
     @property
     def reaches(self) -> tuple[tuple[str, int], ...]:
-        """The configured and learned destinations for datagrams to all nodes."""
+        """The addresses to which a datagram for all nodes is sent: those from ha.cf and those learned from peers'
+        packets.
+        """
         if not self.guests:
             return self.targets
         return (*self.targets, *((address, self.port) for address in dict.fromkeys(self.guests.values())))

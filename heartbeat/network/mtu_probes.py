@@ -31,7 +31,7 @@ class LinkProbes:
         note: Callable[[Note], None],
         changed: Callable[[], None],
     ) -> None:
-        """`changed` is called whenever the known MTU of a path changes."""
+        """Create the MTU prober for all links. `changed` is called whenever the known MTU of a path changes."""
         self._name = name
         self._watch = watch
         self._seal = seal
@@ -61,7 +61,7 @@ class LinkProbes:
             self._timer.cancel()
 
     def on_packet(self, link: UdpLink, packet: SizeProbe | SizeReport, length: int, address: str) -> None:
-        """Handle an authenticated probe or report of `length` bytes from `address`."""
+        """Handle an authenticated MTU probe, or a peer's probe results, of `length` bytes from `address`."""
         if isinstance(packet, SizeProbe):
             self._state_for(link).record_probe(packet.sender.name, length + _headers(address), boot_clock())
         else:

@@ -24,7 +24,10 @@ _split = msgpack_decoder(list[Raw])
 
 
 class PacketReader:
-    """Decodes packets, caching each sender's list of reachable peers."""
+    """Decodes packets from peers.
+
+    It caches the list of reachable nodes in each peer's heartbeat, to avoid decoding an unchanged list again.
+    """
 
     def __init__(self) -> None:
         self._hears: dict[str, tuple[Raw, tuple[Member, ...]]] = {}

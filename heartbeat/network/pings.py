@@ -33,9 +33,10 @@ class Pings:
         witness: Callable[[Milliseconds], None] = lambda _asked_at: None,
         is_peer: Callable[[str], bool] = lambda _address: False,
     ) -> None:
-        """An address is considered unreachable after `silent_after` milliseconds without a reply.
+        """Set up pings to the hosts in `names`.
 
-        `witness` is called with the send time of each request that an address outside the cluster answered.
+        An address is considered unreachable after `silent_after` milliseconds without a reply. `witness` is called with
+        the send time of each request that an address outside the cluster answered.
         """
         self._silent_after = silent_after
         self.every_ms = every_ms

@@ -10,10 +10,16 @@ _RECEIVE_BYTES = 65_536
 
 
 class OtherEnginePort:
-    """Receives and answers native heartbeats sent by unicast or broadcast. It joins no multicast group."""
+    """Answers native-stack heartbeats on a node that uses Corosync, so that a mix of cluster stacks is detected.
+
+    It receives unicast and broadcast, but joins no multicast group.
+    """
 
     def __init__(self, answer: Callable[[bytes, tuple[str, int]], bytes | None]) -> None:
-        """`answer` returns the reply to a datagram from a given source, or None for no reply."""
+        """Create the listener for heartbeats from nodes on the native stack.
+
+        `answer` returns the reply to a datagram from a given source, or None for no reply.
+        """
         self._answer = answer
         self._socket: socket.socket | None = None
 

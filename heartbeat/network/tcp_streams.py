@@ -60,7 +60,7 @@ class StreamLink(Protocol):
 
 
 class StreamHub:
-    """Manages all TCP streams of the node's current incarnation."""
+    """Manages all TCP connections between this node's heartbeat daemon and its peers."""
 
     def __init__(
         self,
@@ -124,7 +124,10 @@ class StreamHub:
                 end.abort()
 
     def set_incarnation(self, me: Member | None) -> None:
-        """Switch to the incarnation `me` and close all existing connections. With None, no connections are accepted."""
+        """Use `me` as this node's new name and generation, and close all existing connections.
+
+        With None, no connections are accepted.
+        """
         self._me = me
         for end in [*self._ends.values(), *self._unproven]:
             end.abort()
@@ -132,7 +135,10 @@ class StreamHub:
         self._tried.clear()
 
     def on_peer_seen(self, link: StreamLink, peer: Member, now: Milliseconds) -> None:
-        """Connect to a peer that was seen on a link, if this node has the lower name and is not yet connected."""
+        """Open a TCP connection to a peer that was seen on a link, unless one exists.
+
+        Of each pair of nodes, only the one whose name sorts first connects.
+        """
         where, address = (link.name, peer.name), link.heard[peer.name].address
         if self._addresses.get(where, address) != address:
             for end in [end for end in self._ends.values() if end.peer == peer and end.udp is link]:
@@ -159,13 +165,17 @@ class StreamHub:
             task.result()  # re-raise unexpected exceptions, which are bugs
 
     def send(self, number: int, segment: Segment) -> None:
-        """Send a segment on a connection. If the connection has closed, drop it; the session retransmits."""
+        """Send a message segment on a TCP connection.
+
+        If the connection has closed, drop the segment. The session layer, which provides reliable delivery, retransmits
+        it.
+        """
         end = self._ends.get(number)
         if end is not None:
             end.send(segment)
 
     def close_link(self, number: int) -> None:
-        """Close a connection at the session's request."""
+        """Close a TCP connection at the request of the session layer, which provides reliable delivery."""
         end = self._ends.pop(number, None)
         if end is not None:
             end.abort()
@@ -209,7 +219,7 @@ class StreamHub:
         return HANDSHAKE_S_MAX * (1 + max((len(link.heard) for link in self._links), default=0) // 20)
 
     def established(self, end: "StreamEnd", peer: Member) -> None:
-        """Register an authenticated connection and offer it to the session."""
+        """Register an authenticated TCP connection, and make it available for delivering messages to that peer."""
         self._unproven.discard(end)
         self._numbers += 1
         end.number = self._numbers
@@ -221,12 +231,12 @@ class StreamHub:
             self.close_too_large()  # an MTU black hole may have been found during the handshake
 
     def received(self, end: "StreamEnd", segment: Segment) -> None:
-        """Pass a segment from an established connection to the session."""
+        """Pass a message segment from a TCP connection to the session layer, which provides reliable delivery."""
         if end.peer is not None and self._ends.get(end.number) is end:
             self._give(SegmentReceived(end.peer, end.number, segment))
 
     def ended(self, end: "StreamEnd") -> None:
-        """Unregister a closed connection and notify the session."""
+        """Unregister a closed TCP connection and notify the session layer, which provides reliable delivery."""
         self._unproven.discard(end)
         if self._ends.get(end.number) is end and end.peer is not None:
             del self._ends[end.number]
@@ -362,7 +372,10 @@ class StreamEnd(asyncio.Protocol):
         self._hub.ended(self)
 
     def send(self, segment: Segment) -> None:
-        """Queue a segment. The session's send window limits the queue."""
+        """Queue a message segment for the peer.
+
+        The queue is bounded by the session layer's limit on unacknowledged data.
+        """
         if self._transport is not None and self._seals is not None and not self._transport.is_closing():
             self._transport.write(encode_frame(self._seals.seal(_encode(segment))))
 

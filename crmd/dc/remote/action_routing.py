@@ -35,7 +35,7 @@ _NO_SESSION = Session()
 
 
 class Routes:
-    """The sessions of remote and guest nodes, and the containers of bundle nodes, in one DC term."""
+    """Tracks how the DC reaches each remote, guest and bundle node: through which member, or in which container."""
 
     def __init__(self, outbox: DcOutbox, cib: CibView, join: Join) -> None:
         self._outbox = outbox
@@ -48,23 +48,23 @@ class Routes:
     # sessions
 
     def session(self, node: str) -> Session:
-        """Return the session of a remote or guest node."""
+        """Return the DC's connection state for a remote or guest node."""
         return self.sessions.get(node, _NO_SESSION)
 
     def apply(self, node: str, event: Event) -> None:
-        """Advance a node's session by an event."""
+        """Update the DC's connection state for a remote node in response to an event."""
         self.sessions[node] = self.session(node).after(event)
 
     def expect_join(self, node: str, member: str) -> None:
-        """Note that a member holds the connection and will relay a state report."""
+        """Record that `member` is connected to a remote node and will relay that node's resource state to the DC."""
         self.sessions[node] = self.session(node).expecting(member)
 
     def cancel_join(self, node: str, member: str) -> None:
-        """Stop expecting a state report through a member."""
+        """Stop expecting `member` to relay a remote node's resource state to the DC."""
         self.sessions[node] = self.session(node).not_expecting(member)
 
     def set_lease_deadline(self, node: str, deadline: int | None) -> None:
-        """Set or clear the time by which a node without an owner is assumed to have stopped its resources."""
+        """Set or clear the time by which a disconnected remote node is assumed to have stopped its own resources."""
         self.sessions[node] = replace(self.session(node), lease_deadline=deadline)
 
     # bundle nodes
@@ -92,7 +92,10 @@ class Routes:
         return remote_node_states.in_container(self._cib, node, container)
 
     def held_by(self, table: ResourceTable) -> list[Request]:
-        """Mark the bundle nodes whose connections a joining member holds as up. The chosen CIB may lack them."""
+        """Mark bundle nodes as up if a joining member reports their connection resources as running.
+
+        Return the CIB updates, because the CIB chosen during the join may not show these nodes as up.
+        """
         requests = []
         for state in (each for each in table.resources if each.agent == CONNECTION):
             singles = (each for each in state.history if not each.operation.interval_ms)
@@ -113,11 +116,14 @@ class Routes:
         return self.is_joined(node if container is None else container.host)
 
     def is_joined(self, node: str) -> bool:
-        """Return whether a member has joined, or a remote node has an owner that has joined."""
+        """Return whether a node has joined this DC. For a remote node, check the member that runs its connection."""
         return self._join.joined(self.session(node).owner or node)
 
     def send(self, node: str, message: ToMachine) -> None:
-        """Send a message to a node's executor. A message to a remote node without an owner is dropped."""
+        """Send a message to a node's executor.
+
+        A message to a remote node is dropped if no member is connected to it.
+        """
         if self._join.find(node) is None and (container := self.container(node)) is not None:
             node, message = container.host, bundle_node_mapping.for_host(message, node, container.resource)
         session = self.session(node)
@@ -129,9 +135,9 @@ class Routes:
     # results
 
     def mark_down(self, node: str, *, fenced: bool) -> list[Request]:
-        """Mark a node as down and return the CIB updates.
+        """Mark a remote, guest or bundle node as down and return the CIB updates.
 
-        A node that is still connected must stop all its resources.
+        If the node is still connected, order it to stop all its resources.
         """
         if self.container(node) is not None:
             self._containers[node] = None
@@ -143,7 +149,10 @@ class Routes:
         return [*remote_node_states.empty(self._cib, node, fenced=fenced), *inside]
 
     def disconnected_by(self, member: str, results: Iterable[Finished]) -> Iterator[str]:
-        """Yield the nodes whose owner reports in these results that the connection ended without a release."""
+        """Yield the remote nodes that lost their connection to `member`, according to its operation results.
+
+        Connections that were stopped cleanly are not included.
+        """
         for result in results:
             node = result.operation.resource
             if result.operation.agent == CONNECTION and self.session(node).owner == member:
@@ -152,7 +161,10 @@ class Routes:
                     yield node
 
     def after_result(self, member: str, result: Finished) -> list[Request]:
-        """Apply the result of a connection or a container, and return the writes that accompany it."""
+        """Update a remote or bundle node's state after an operation on its connection or container resource.
+
+        Return the CIB updates to write together with the result.
+        """
         operation = result.operation
         if operation.agent != CONNECTION:
             return self._ended_with(Container(member, operation.resource)) if _has_stopped_a_part(result) else []
@@ -199,9 +211,11 @@ class Routes:
         return [request for node in nodes for request in self.mark_down(node, fenced=False)]
 
     def _restrict_to(self, member: str, node: str, reached_by: tuple[str, ...]) -> list[Request]:
-        """Return the writes that allow the connection only on the members that reach the node.
+        """Return the fail count updates that restrict a remote node's connection resource to the members that can reach
+        it.
 
-        Every member has already tried. Starting the connection on each in turn could outlast the node's lease.
+        Every member has already tried to reach the node. Starting the resource on each in turn could take so long that
+        the node's lease expires and it stops its resources.
         """
         joined = (each.member.name for each in self._join.members if self._join.joined(each.member.name))
         requests = [request for other in reached_by for request in self._cib.clear_failures(other, node)]
@@ -212,7 +226,7 @@ class Routes:
 
 
 def _has_stopped_a_part(result: Finished) -> bool:
-    """Whether a bundle's container or address was stopped."""
+    """Return whether a result shows that a bundle's container or IP address resource was stopped."""
     return result.operation.action == "stop" and result.succeeded and BUNDLE_PART in result.operation.meta
 
 

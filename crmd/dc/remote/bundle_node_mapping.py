@@ -17,7 +17,9 @@ from lrmd.messages import Finished, Operation, ResourceState, ResourceTable, inn
 
 @dataclass(slots=True)
 class NodeReport:
-    """The part of an executor's report that concerns one node: the host itself or one of its bundle nodes."""
+    """The resource states and results that an executor reported for one node: its host or a bundle node on
+    that host.
+    """
 
     container: str = ""
     """The container resource of a bundle node, or empty for the host."""
@@ -26,7 +28,9 @@ class NodeReport:
     in_flight: list[Operation] = field(default_factory=list)
 
     def table(self, whole: ResourceTable | None) -> ResourceTable | None:
-        """Return this node's part of the resource table, or None if no table was reported."""
+        """Return the resource states that the executor reported for this node, or None if it reported no
+        states at all.
+        """
         return None if whole is None else replace(whole, resources=tuple(self.states))
 
 
@@ -45,7 +49,7 @@ def for_host(message: ToMachine, node: str, container: str) -> ToMachine:
 def by_node(
     host: str, table: ResourceTable | None, results: Iterable[Finished], in_flight: Iterable[Operation] = ()
 ) -> dict[str, NodeReport]:
-    """Split an executor's report by node, with the host first and then its bundle nodes."""
+    """Split the resource states and results from a host's executor by node: first the host, then its bundle nodes."""
     parts = {host: NodeReport()}
 
     def part_of(resource: str, container: str) -> NodeReport:

@@ -51,7 +51,7 @@ class RemoteJoins:
 
     @property
     def pending(self) -> bool:
-        """Whether a state report is expected from any node."""
+        """Whether the DC is waiting for any remote or guest node to report its resource state."""
         return any(session.joining_through for session in self._routes.sessions.values())
 
     @property
@@ -60,7 +60,11 @@ class RemoteJoins:
         return tuple(f"{_rival_warning(node, other)}." for node, other in self._rivals.items())
 
     def member_changed(self, member: str, connections: tuple[str, ...], now: Milliseconds) -> None:
-        """Disconnect the nodes of a member that joins or is lost, and expect joins on the connections that it holds."""
+        """Reset the remote nodes that are connected through a member, when that member joins or is lost.
+
+        They are treated as disconnected. The nodes in `connections` are then expected to join again through that
+        member.
+        """
         self._early = [each for each in self._early if each[0] != member]
         for node, session in list(self._routes.sessions.items()):
             self._routes.cancel_join(node, member)
@@ -70,7 +74,9 @@ class RemoteJoins:
             self._routes.expect_join(node, member)
 
     def members_recorded(self, now: Milliseconds) -> None:
-        """Handle the messages that waited for the members' state to be recorded."""
+        """Process the messages from remote nodes that were deferred until the cluster members' states were in
+        the CIB.
+        """
         early, self._early = self._early, []
         for member, message in early:
             self.receive(member, message, now)
@@ -117,7 +123,9 @@ class RemoteJoins:
         return None
 
     def _accept(self, member: str, node: str, state: RemoteState, now: Milliseconds) -> None:
-        """Make the member the node's owner, and record the state that the node reported."""
+        """Accept a remote node's join: route its actions through `member`, and record the resource state that it
+        reported.
+        """
         before = remote_node_states.state_of(self._cib, node)
         had_orders = bool(self._execution.resources_in_flight(node))
         self._execution.node_unavailable(node, now)

@@ -24,7 +24,11 @@ NOT_YET_USED = (NOT_ALL, TOO_FEW)
 
 
 class FirstUse:
-    """Keeps the CIB's declaration that remote nodes are in use up to date during one DC term."""
+    """Maintains the flag in the CIB that declares that remote nodes, guests or bundles are in use.
+
+    The flag must be stored before their first use, so that a member with an older release cannot become DC unaware of
+    them.
+    """
 
     def __init__(self, cib: CibView, join: Join) -> None:
         self._cib = cib
@@ -33,7 +37,10 @@ class FirstUse:
         """The configuration version of the last attempted write, so that a rejected write is not repeated."""
 
     def upkeep(self, quorum: Quorum) -> list[Request]:
-        """Return the updates to the declaration that must be stored before the next scheduler run."""
+        """Return the CIB updates that set or clear the flag that declares remote nodes to be in use.
+
+        They must be stored before the next scheduler run.
+        """
         cib = self._cib
         is_declared, version = remote_feature_set.is_declared(cib), cib.document.version.configuration
         if not quorum.config_writes or version == self._asked_at or is_declared == self._is_configured():

@@ -49,7 +49,10 @@ REMOTE_TIMER = Timer(TimerOwner.DC, "remote")
 
 
 class _Observation(NamedTuple):
-    """The facts about a remote node that can change without triggering a scheduler run by themselves."""
+    """A snapshot of a remote node's connection and fencing state.
+
+    The DC compares snapshots, because changes to this state do not trigger a scheduler run by themselves.
+    """
 
     link: Link
     joining_through: frozenset[str]
@@ -60,7 +63,7 @@ class _Observation(NamedTuple):
 
 
 class RemoteNodes:
-    """The remote, guest and bundle nodes in one DC term."""
+    """The DC's component that tracks remote, guest and bundle nodes, and withholds actions that are unsafe for them."""
 
     def __init__(
         self,
@@ -109,7 +112,10 @@ class RemoteNodes:
         return [request for node in waiting for request in remote_node_states.clear_absence(self._cib, node)]
 
     def admit(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
-        """Return the part of a graph that may run now, and start the writes and deadlines that release the rest."""
+        """Return the transition graph without the actions that the state of a remote node makes unsafe for now.
+
+        Also start the CIB writes and timers that will unblock those actions.
+        """
         if changes := transition_filter.maintenance_changes(graph):
             self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_node_states.maintenance(changes))
         if self._first_use.why_not:
@@ -135,7 +141,10 @@ class RemoteNodes:
         return allowed
 
     def _enter(self, node: str, state: State, facts: Facts, now: Milliseconds) -> None:
-        """Perform the side effects of a state. Repeating them does not extend a deadline."""
+        """Start the CIB writes, pings or timers that a remote node's state requires.
+
+        Calling this again for the same state does not extend a deadline.
+        """
         deadtime_ms = self._settings.deadtime_ms
         if state is not self.states.get(node):
             self._outbox.note("debug", "remote.state", f"{node} is in state {state.name}", node=node, state=state.name)
@@ -155,7 +164,8 @@ class RemoteNodes:
     def _await_takeover(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
         """Delay the stops on remote nodes after a loss of quorum, so that a quorate partition can take the nodes over.
 
-        That partition starts their resources nowhere else until it owns the node, has fenced it, or the lease is over.
+        This is safe, because that partition starts a remote node's resources elsewhere only after it has connected to
+        the node, has fenced it, or has waited for the node's lease to expire.
         """
         must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
         if must_stop != self._must_stop:
@@ -168,7 +178,11 @@ class RemoteNodes:
         return transition_filter.without_stops(graph, remotes | bundles)
 
     def check_watched(self, now: Milliseconds) -> None:
-        """Request a scheduler run if a node that restricted the last graph has changed. Called after every event."""
+        """Request a scheduler run if the state of a remote node that blocked actions in the last transition has
+        changed.
+
+        Called after every event.
+        """
         if not self._watched:
             return
         changed = [node for node, current in self._observe(self._watched).items() if current != self._watched[node]]
@@ -211,7 +225,9 @@ class RemoteNodes:
         }
 
     def _observe(self, nodes: Iterable[str]) -> dict[str, _Observation]:
-        """Observe all nodes in one call, which reads the status section only once."""
+        """Return the connection and fencing state of each given remote node, reading the CIB status section
+        only once.
+        """
         hosts = self._routes.hosts()
         member_being_fenced = any(self._resets.under_way(each.member.name) for each in self._join.members)
         return {
@@ -232,7 +248,9 @@ class RemoteNodes:
         return History(recorded, active, erased_resources(self._cib.document, node))
 
     def _failed_on_others(self, node: str) -> list[str]:
-        """Return the members, other than the owner, whose history of the connection ends with a failure."""
+        """Return the members on which a remote node's connection resource last failed, except the one that
+        now runs it.
+        """
         owner = self._routes.session(node).owner
         histories = {member: self._cib.history(member, node) for member in self._cib.node_rows() if member != owner}
         return [
@@ -270,18 +288,22 @@ class RemoteNodes:
     # pings and deadlines
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:
-        """Handle a member's successful ping."""
+        """Handle a member's report that a remote node answered its ping."""
         self._reachability.reached(member, node, now)
 
     def configured(self, now: Milliseconds) -> None:
-        """Ping soon after a configuration change, which may have corrected an address or a certificate."""
+        """Ping unreachable remote nodes soon after a configuration change, which may have fixed an address or
+        certificate.
+        """
         if self._reachability.next_ping:
             for node in self._reachability.next_ping:
                 self._reachability.ping_by(node, now + AFTER_CHANGE_MS)
             self._set_timer(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """Process the expired retry, lease and takeover deadlines, and send the pings that are due."""
+        """Handle the remote nodes' expired deadlines for reconnection, lease and takeover, and send the pings that are
+        due.
+        """
         self._timer_at = None
         for node, session in list(self._routes.sessions.items()):
             if _is_due(session.retry_deadline, now):

@@ -33,7 +33,7 @@ def capable_members(join: Join) -> list[str]:
 
 
 class Reachability:
-    """The ping schedule of one DC term."""
+    """Schedules pings to the remote nodes that are offline or that a member failed to connect to."""
 
     def __init__(self, outbox: DcOutbox, me: str, cib: CibView, join: Join, execution: Execution) -> None:
         self._outbox = outbox
@@ -45,13 +45,16 @@ class Reachability:
         self.next_ping: dict[str, int] = {}
 
     def absent(self) -> list[RemoteStateView]:
-        """Return the configured nodes that the cluster neither connects to nor fences."""
+        """Return the remote nodes that the CIB marks as absent.
+
+        The cluster neither connects to nor fences such nodes.
+        """
         remotes = self._cib.remote_nodes()
         states = remote_states_with(self._cib.document, "absent") if remotes else ()
         return [each for each in states if each.name in remotes]
 
     def excluded_members(self) -> dict[str, list[str]]:
-        """Return, by node, the members on which its connection failed to start.
+        """Map each remote node to the members on which its connection resource failed to start.
 
         Nodes with a `reconnect_interval` are omitted: the administrator has chosen when to try again.
         """
@@ -67,7 +70,7 @@ class Reachability:
         return found
 
     def schedule(self, now: Milliseconds) -> None:
-        """Update `next_ping` to list exactly the nodes that need one."""
+        """Update the ping schedule, `next_ping`, so that it lists exactly the remote nodes that need to be pinged."""
         urgent = {node: self._execution.routes.session(node).owner is None for node in self.excluded_members()}
         urgent |= {each.name: each.absent == STOPPED_THERE for each in self.absent() if each.absent not in NOT_YET_USED}
         latest = {node: now + (SHORT_INTERVAL_MS if soon else LONG_INTERVAL_MS) for node, soon in urgent.items()}
@@ -78,7 +81,10 @@ class Reachability:
         self.next_ping[node] = min(deadline, self.next_ping.get(node, deadline))
 
     def send_due(self, now: Milliseconds) -> None:
-        """Request the pings that are due: from the excluded members, or else from each member in turn."""
+        """Ask members to ping the remote nodes whose ping is due.
+
+        The members that failed to connect to a node ping it. If there are none, the members take turns.
+        """
         remotes, members, excluded = self._cib.remote_nodes(), capable_members(self._join), self.excluded_members()
         for node in [node for node, at in self.next_ping.items() if at <= now]:
             del self.next_ping[node]
@@ -88,7 +94,7 @@ class Reachability:
                     self._outbox.send(member, TryToReach(node, remotes[node].address, self._me, 0))
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:
-        """Allow the connection again after a successful ping."""
+        """Allow a remote node's connection resource to start again, after the node answered a member's ping."""
         if member in self.excluded_members().get(node, ()):
             self._outbox.write(Upkeep("a connection's fail count"), self._cib.clear_failures(member, node))
             self._execution.abort(f"{member} can reach {node} again", now)

@@ -10,7 +10,7 @@ from enum import Enum, auto
 
 
 class Link(Enum):
-    """The DC's latest information about the link to a node."""
+    """The state of the connection to a remote node, as last known to the DC."""
 
     UNCONNECTED = auto()
     """The node has not joined in this term, or its session was closed."""
@@ -28,7 +28,7 @@ class Link(Enum):
 
 @dataclass(frozen=True)
 class Joined:
-    """The node reported its state through a member."""
+    """Event: a remote node reported its resource state to the DC, through the member that is connected to it."""
 
     owner: str
     join_id: tuple[int, int]
@@ -37,21 +37,21 @@ class Joined:
 
 @dataclass(frozen=True)
 class LinkLost:
-    """The owner lost its link, or the DC lost the owner."""
+    """Event: a member lost its connection to a remote node, or the DC lost contact with that member."""
 
     in_flight: frozenset[str]
 
 
 @dataclass(frozen=True)
 class RetryStarted:
-    """The DC postponed fencing, to ping the node."""
+    """Event: the DC postponed the fencing of a remote node, so that members can first try to reach it again."""
 
     deadline: int
 
 
 @dataclass(frozen=True)
 class NoAnswer:
-    """A connection attempt or a retry ended, and no member had reached the node."""
+    """Event: an attempt to connect or reconnect to a remote node ended without any member reaching it."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,10 @@ class Refused:
 
 @dataclass(frozen=True)
 class Closed:
-    """The node was released or fenced, its lease expired, or it does not belong to this cluster."""
+    """Event: the DC's session with a remote node has ended.
+
+    The connection was stopped cleanly, the node was fenced, its lease expired, or it does not belong to this cluster.
+    """
 
 
 Event = Joined | LinkLost | RetryStarted | NoAnswer | Refused | Closed
@@ -84,7 +87,10 @@ TRANSITIONS: dict[Link, dict[type[Event], Link]] = {
 
 @dataclass(frozen=True, slots=True)
 class Session:
-    """A link state and its data. Only `after` changes the link state."""
+    """The DC's record of its connection to one remote node: the state, the relaying member and the deadlines.
+
+    Only the method `after` changes the connection state.
+    """
 
     link: Link = Link.UNCONNECTED
     owner: str | None = None
@@ -107,7 +113,7 @@ class Session:
     """The resources whose state the node's executor did not know when it joined."""
 
     def after(self, event: Event) -> Session:
-        """Return the session after an event."""
+        """Return the remote node's new connection state after an event."""
         link = TRANSITIONS[self.link].get(type(event))
         if link is None:
             return self
@@ -131,13 +137,16 @@ class Session:
                 return fresh
 
     def expecting(self, member: str) -> Session:
-        """Return the session with a join expected through a member, which may also renew the lease."""
+        """Return a copy of the session that expects the remote node to join through `member`.
+
+        The lease deadline is cleared, because that member may renew the node's lease.
+        """
         return replace(self, joining_through=self.joining_through | {member}, lease_deadline=None)
 
     def not_expecting(self, member: str) -> Session:
-        """Return the session with no join expected through a member."""
+        """Return a copy of the session that no longer expects the remote node to join through `member`."""
         return replace(self, joining_through=self.joining_through - {member})
 
     def is_stale(self, join_id: tuple[int, int]) -> bool:
-        """Return whether this state report, or a newer one, has already arrived."""
+        """Return whether the remote node's join request with this ID, or a newer one, has already arrived."""
         return self.join_id is not None and join_id[0] == self.join_id[0] and join_id[1] <= self.join_id[1]

@@ -15,7 +15,7 @@ from crmd.dc.remote.session import TRANSITIONS, Link, RetryStarted, Session
 
 
 class Kind(Enum):
-    """The kinds of nodes that are not members."""
+    """The kinds of node that do not run the cluster stack: remote, guest and bundle nodes."""
 
     REMOTE = auto()
     GUEST = auto()
@@ -76,7 +76,7 @@ class State(Enum):
 
 
 class Block(Flag):
-    """The classes of actions that a state can block."""
+    """The classes of actions that the DC can withhold because of a remote node's state."""
 
     NOTHING = 0
     OPERATIONS = auto()
@@ -94,7 +94,7 @@ class Block(Flag):
 
 
 class Facts(NamedTuple):
-    """Everything that determines the state of a node."""
+    """The inputs from which `classify` derives the state of a remote, guest or bundle node."""
 
     kind: Kind = Kind.REMOTE
     presence: Presence = Presence.UP
@@ -116,12 +116,12 @@ class Facts(NamedTuple):
 
     @property
     def joined(self) -> bool:
-        """Whether the node has an owner."""
+        """Whether the remote node has joined the DC through a cluster member."""
         return self.session.link is Link.JOINED
 
     @property
     def holders(self) -> int:
-        """The number of members that hold the connection."""
+        """The number of cluster members through which the remote node has joined or is joining."""
         return len({*self.session.joining_through, self.session.owner} - {None})
 
     @property
@@ -132,7 +132,7 @@ class Facts(NamedTuple):
 
     @property
     def is_new(self) -> bool:
-        """Whether this is a remote node that was never seen, and that cannot be assumed to be empty."""
+        """Whether this remote node was never seen and, because `startup-fencing` is on, may be running resources."""
         return self.presence is Presence.NEVER_SEEN and self.kind is Kind.REMOTE and self.startup_fencing
 
 
@@ -216,7 +216,10 @@ class Restriction(NamedTuple):
 
 
 def classify(facts: Facts) -> State:
-    """Return the state of the first rule that matches."""
+    """Return the state of a remote, guest or bundle node.
+
+    The first classification rule that matches `facts` decides.
+    """
     return next(state for state, matches in (_BUNDLE_RULES if facts.kind is Kind.BUNDLE else _RULES) if matches(facts))
 
 
@@ -232,7 +235,10 @@ def restriction(state: State, facts: Facts, history: History) -> Restriction:
 
 
 def waits_for_lease(state: State, facts: Facts) -> bool:
-    """Return whether the node's resources are assumed stopped once it has had no owner for a whole lease."""
+    """Return whether the DC waits for a disconnected remote node's lease to expire.
+
+    After that time, the node is assumed to have stopped its own resources.
+    """
     return state in (State.LEASE_EXPIRING, State.FIRST_CONTACT) and facts.has_lease and not facts.fencing_enabled
 
 

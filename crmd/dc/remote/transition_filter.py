@@ -29,12 +29,12 @@ def starts_a_bundle(action: Action) -> bool:
 
 
 def connected_by(graph: Graph) -> set[str]:
-    """Return the nodes to which a graph connects."""
+    """Return the remote nodes whose connections a transition graph establishes."""
     return {node for action in _actions(graph) if action.task in CONNECTS and (node := connection_of(action))}
 
 
 def changes_connections(graph: Graph) -> bool:
-    """Return whether a graph can change where a connection is known to be active.
+    """Return whether a transition graph can change on which member a remote connection is known to be active.
 
     A probe counts: after an interrupted move, the scheduler plans the recovery only once it has the probe's result.
     """
@@ -42,13 +42,16 @@ def changes_connections(graph: Graph) -> bool:
 
 
 def activates_in_container(graph: Graph) -> bool:
-    """Return whether a graph starts or promotes a promotable instance in a container. Relocated replicas await that."""
+    """Return whether a transition graph starts or promotes a promotable instance inside a container.
+
+    Bundle replicas that moved to another host wait for such an action.
+    """
     activating = (action for action in _actions(graph) if action.task in ("start", "promote"))
     return any(meta(action, "physical_host") and meta(action, "promoted_max") for action in activating)
 
 
 def fenced_by(graph: Graph) -> set[str]:
-    """Return the nodes that a graph fences. A guest is fenced by stopping its launcher."""
+    """Return the nodes that a transition graph fences. A guest node is fenced by stopping the resource that runs it."""
     return {action.node_name or "" for action in _actions(graph) if action.task == "stonith" and action.downed}
 
 
@@ -58,7 +61,10 @@ def maintenance_changes(graph: Graph) -> list[tuple[str, str]]:
 
 
 def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], cluster_size: int) -> Graph:
-    """Return the graph without the actions that the restrictions, given by node, block."""
+    """Return the transition graph without the actions that are blocked.
+
+    `restrictions` maps each remote node to the actions that its state blocks.
+    """
     if not restrictions:
         return graph
     nodes = {block: {node for node, each in restrictions.items() if block in each.blocked} for block in Block}
@@ -79,9 +85,10 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
 def _blocked_starts(
     graph: Graph, restrictions: Mapping[str, Restriction], nodes: Collection[str], cluster_size: int
 ) -> set[int]:
-    """Return the blocked starts and promotions, except those that the connection to a blocking remote node needs.
+    """Return the ids of the starts and promotions that must wait for the remote nodes in `nodes`.
 
-    Connections to guests and bundles get no exception: they do not reveal where a container is already running.
+    Actions that are needed to connect to one of those nodes are exempt. Connections to guest and bundle nodes get no
+    exemption, because they do not reveal where a container is already running.
     """
     needed = _with_inputs(graph, (each for each in _connects(graph, nodes) if not meta(each, "container")))
     sets = {restrictions[node].resources for node in nodes}
@@ -93,9 +100,10 @@ def _blocked_starts(
 
 
 def _blocked_migration_checks(graph: Graph, nodes: set[str]) -> set[int]:
-    """Return the stops and probes that a migrating resource could overtake, and the stops that prepare for them.
+    """Return the ids of the stops and probes that must wait because a resource may still be migrating from `nodes`.
 
-    A probe that a blocking node's connection needs is allowed, or the node could never join.
+    The resource could arrive just after such a stop or probe. The stops that only prepare for these actions wait too. A
+    probe that is needed to connect to one of `nodes` is allowed, because that node could otherwise never join.
     """
     checks = [action for action in _actions(graph) if not nodes.isdisjoint(action.migration_sources)]
     if not checks:
