@@ -15,7 +15,8 @@ SLOW = (
     "conformance", "lab", "simulation",
     "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py", "unit/cib/test_power_cuts.py",
     "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
-    "unit/console/test_keyboard.py", "unit/console/test_limits.py", "unit/console/test_past",
+    "unit/console/test_keyboard.py", "unit/console/test_limits.py", "unit/console/test_history",
+    "unit/console/test_concurrent_drafts.py",
     "unit/console/test_process.py", "unit/console/test_proxy.py", "unit/console/test_wizard_pages.py",
     "unit/crmd/test_alert_examples.py", "unit/crmd/test_rejoin_after_shutdown.py", "unit/crmd/test_chaos.py",
     "unit/crmd/test_daemon_crashes.py", "unit/crmd/test_file_changes.py", "unit/crmd/test_live_migration.py",
@@ -25,9 +26,9 @@ SLOW = (
     "unit/crmsh/test_cib_parse_count.py", "unit/crmsh/test_sbd.py", "unit/crmsh/test_shell_completion.py",
     "unit/crmsh/test_tool_server.py", "unit/crmsh/test_tool_server_isolation.py", "unit/heartbeat/test_command.py",
     "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py", "unit/heartbeat/test_two_nodes.py",
-    "unit/host/joining/test_listener.py", "unit/host/test_placing.py", "unit/lrmd/test_legacy_stonith_plugins.py",
+    "unit/host/joining/test_listener.py", "unit/host/test_command_links.py", "unit/lrmd/test_legacy_stonith_plugins.py",
     "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_faults.py", "unit/options/test_effects.py",
-    "unit/pengine/test_growth.py", "unit/test_installation.py", "unit/test_no_circles.py", "wire",
+    "unit/pengine/test_scaling.py", "unit/test_installation.py", "unit/test_import_cycles.py", "wire",
 )  # fmt: skip
 """Tests that start many processes, try many inputs or simulate whole clusters. `--quick` omits them."""
 STANDARD = (

@@ -1,4 +1,4 @@
-"""What is written wrong, given to the commands themselves: each says where and what was expected, and starts nothing.
+"""Commands reject invalid input with its position and the expected syntax, and start nothing.
 
-The tables of the parsers' own tests are run here too, through the command that a person types.
+The cases from the parsers' unit tests also run here, through the command line.
 """

@@ -1,4 +1,4 @@
-"""A node's directories with right files in them, and ways to run the commands on them."""
+"""Fixtures that provide a node with valid configuration files and run commands on it."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""cib.xml, cibadmin and the shell: each wrong document or change is refused with the place, and nothing is stored."""
+"""Invalid input from cib.xml, cibadmin or the shell is rejected with its position and is not stored."""
 
 import os
 from pathlib import Path
@@ -164,7 +164,7 @@ def test_a_damaged_cib_xml_is_refused_and_left_as_it_is(
 
 
 @pytest.mark.parametrize(("content", "place", "expected"), DAMAGED)
-def test_a_node_starts_from_the_last_good_version_beside_a_damaged_edit(
+def test_node_uses_the_last_good_version_after_a_damaged_edit(
     tmp_path: Path, content: bytes, place: str, expected: str
 ) -> None:
     path = tmp_path / "cib.xml"
@@ -201,9 +201,7 @@ HARMLESS = [
 
 
 @pytest.mark.parametrize("content", HARMLESS)
-def test_a_cib_xml_that_is_written_otherwise_is_taken_as_it_is(
-    node: Installation, capsys: Captured, content: bytes
-) -> None:
+def test_differently_formatted_cib_xml_is_accepted(node: Installation, capsys: Captured, content: bytes) -> None:
     path = node.directories.cib / "cib.xml"
     path.parent.mkdir(parents=True)
     path.write_bytes(content)
@@ -212,7 +210,7 @@ def test_a_cib_xml_that_is_written_otherwise_is_taken_as_it_is(
     assert Store.open(path.parent, validate).point.version.epoch == 1
 
 
-def test_a_right_cib_xml_is_right(node: Installation, capsys: Captured) -> None:
+def test_valid_cib_xml_is_accepted(node: Installation, capsys: Captured) -> None:
     (node.directories.cib).mkdir(parents=True)
     (node.directories.cib / "cib.xml").write_text(WHOLE)
     assert crmd(["--check", "--node=node1"]) == os.EX_OK
@@ -244,7 +242,7 @@ CHANGES = [
 
 
 @pytest.mark.parametrize(("arguments", "code", "expected"), CHANGES)
-def test_a_change_by_cibadmin_is_refused_and_nothing_is_stored(
+def test_invalid_cibadmin_change_is_not_stored(
     cib: Path, capsys: Captured, arguments: list[str], code: int, expected: str
 ) -> None:
     before = cib.read_text()
@@ -254,7 +252,7 @@ def test_a_change_by_cibadmin_is_refused_and_nothing_is_stored(
 
 
 @pytest.mark.parametrize(("line", "expected"), [row for row in REFUSED if "is in use by" not in row[1]])
-def test_a_line_of_a_file_of_the_shell_is_refused_with_its_number(
+def test_invalid_crm_script_reports_the_line_number(
     cib: Path, tmp_path: Path, capsys: Captured, line: str, expected: str
 ) -> None:
     before = cib.read_text()

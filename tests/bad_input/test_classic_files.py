@@ -1,4 +1,4 @@
-"""The classic files through `heartbeat start`: exit code 6, file, line and expectation, and nothing is started."""
+"""`heartbeat start` rejects invalid ha.cf, authkeys and haresources files with exit code 6 and the position."""
 
 import os
 from collections.abc import Callable
@@ -18,32 +18,32 @@ from tests.unit.heartbeat.test_ha_cf import MALFORMED as HA_CF_LINES
 Start = Callable[[], str]
 
 
-def test_the_right_files_are_right(node: Installation, capsys: pytest.CaptureFixture[str]) -> None:
+def test_valid_files_are_accepted(node: Installation, capsys: pytest.CaptureFixture[str]) -> None:
     node.put("haresources", "node1 10.0.0.1/24/lo\n")
     assert node.heartbeat("check") == command.OK
     assert capsys.readouterr().err == ""
 
 
 @pytest.mark.parametrize(("line", "expected"), HA_CF_LINES)
-def test_a_line_of_ha_cf(node: Installation, refused_start: Start, line: str, expected: str) -> None:
+def test_invalid_ha_cf_line(node: Installation, refused_start: Start, line: str, expected: str) -> None:
     node.put("ha.cf", HA_CF + line)
     assert expected.removeprefix("/etc/ha.d/") in refused_start()
 
 
 @pytest.mark.parametrize(("text", "expected"), AUTHKEYS_TEXTS)
-def test_a_text_of_authkeys(node: Installation, refused_start: Start, text: str, expected: str) -> None:
+def test_invalid_authkeys(node: Installation, refused_start: Start, text: str, expected: str) -> None:
     node.put("authkeys", text)
     assert expected in refused_start()
 
 
 @pytest.mark.parametrize(("text", "expected"), HARESOURCES_LINES)
-def test_a_line_of_haresources(node: Installation, refused_start: Start, text: str, expected: str) -> None:
+def test_invalid_haresources_line(node: Installation, refused_start: Start, text: str, expected: str) -> None:
     node.put("haresources", text)
     assert expected in refused_start()
 
 
 @pytest.mark.parametrize(("line", "expected"), STONITH_LINES)
-def test_a_stonith_line_of_ha_cf(node: Installation, refused_start: Start, line: str, expected: str) -> None:
+def test_invalid_stonith_line(node: Installation, refused_start: Start, line: str, expected: str) -> None:
     node.put("haresources", HARESOURCES)
     path = node.put("ha.cf", f"{HA_CF}{line}\n")
     said = refused_start()
@@ -51,7 +51,7 @@ def test_a_stonith_line_of_ha_cf(node: Installation, refused_start: Start, line:
     assert "secret" not in said
 
 
-def test_a_stonith_line_is_no_reason_to_stay_down_once_the_configuration_is_in_the_cib(
+def test_stonith_line_does_not_block_startup_once_a_cib_exists(
     node: Installation, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node.put("haresources", HARESOURCES)
@@ -61,9 +61,7 @@ def test_a_stonith_line_is_no_reason_to_stay_down_once_the_configuration_is_in_t
     assert node.heartbeat("check") == command.OK, capsys.readouterr().err
 
 
-def test_a_fence_agent_that_this_node_does_not_have_is_warned_about(
-    node: Installation, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_missing_fence_agent_gives_a_warning(node: Installation, capsys: pytest.CaptureFixture[str]) -> None:
     node.put("haresources", HARESOURCES)
     path = node.put("ha.cf", f"{HA_CF}stonith_host node1 fence_nosuch ip=10.0.0.9\n")
     assert node.heartbeat("check") == command.OK
@@ -71,7 +69,7 @@ def test_a_fence_agent_that_this_node_does_not_have_is_warned_about(
     assert capsys.readouterr().err == f"{path}:4: warning: {text}\n"
 
 
-def test_devices_without_haresources_are_not_forgotten_silently(
+def test_stonith_lines_without_haresources_give_a_warning(
     node: Installation, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = node.put("ha.cf", f"{HA_CF}stonith_host * fence_nosuch ip=10.0.0.9\n")
@@ -87,7 +85,7 @@ def test_devices_without_haresources_are_not_forgotten_silently(
         ("ucast lo nosuch.invalid", "ucast lo nosuch.invalid: the host name nosuch.invalid does not resolve"),
     ],
 )
-def test_what_this_machine_does_not_have_is_told_with_the_line(
+def test_missing_local_prerequisite_is_reported_with_its_line(
     node: Installation, refused_start: Start, line: str, expected: str
 ) -> None:
     path = node.put("ha.cf", f"{HA_CF}# here\n{line}\n")
@@ -101,7 +99,7 @@ def test_what_this_machine_does_not_have_is_told_with_the_line(
         ("debugfile /proc", "debugfile: /proc is a directory", "ha-debug"),
     ],
 )
-def test_no_cluster_stays_down_for_its_log(node, capsys, line, expected, taken):
+def test_logging_problem_does_not_block_startup(node, capsys, line, expected, taken):
     path = node.put("ha.cf", f"{HA_CF}# here\n{line}\n")
     assert node.heartbeat("check") == command.OK
     assert f"{path}:5: warning: {expected}" in capsys.readouterr().err
@@ -110,9 +108,7 @@ def test_no_cluster_stays_down_for_its_log(node, capsys, line, expected, taken):
     assert getattr(config, line.split()[0]) == str(directories.log / taken)
 
 
-def test_a_script_that_this_node_does_not_have_is_warned_about(
-    node: Installation, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_missing_script_gives_a_warning(node: Installation, capsys: pytest.CaptureFixture[str]) -> None:
     path = node.put("haresources", "node1 10.0.0.1/24/lo nosuchd\n")
     assert node.heartbeat("check") == command.OK
     assert capsys.readouterr().err == (
@@ -122,7 +118,7 @@ def test_a_script_that_this_node_does_not_have_is_warned_about(
 
 
 @pytest.mark.parametrize("mode", [0o644, 0o640, 0o660, 0o604, 0o700, 0o400])
-def test_an_authkeys_file_of_another_mode(node: Installation, refused_start: Start, mode: int) -> None:
+def test_authkeys_with_the_wrong_mode(node: Installation, refused_start: Start, mode: int) -> None:
     path = node.put("authkeys", "auth 1\n1 sha256 a-secret\n")
     path.chmod(mode)
     said = refused_start()
@@ -133,7 +129,7 @@ def test_an_authkeys_file_of_another_mode(node: Installation, refused_start: Sta
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
-def test_an_authkeys_file_of_another_user(node: Installation, refused_start: Start) -> None:
+def test_authkeys_with_the_wrong_owner(node: Installation, refused_start: Start) -> None:
     path = node.put("authkeys", "auth 1\n1 sha256 a-secret\n")
     os.chown(path, 65534, 65534)
     said = refused_start()
@@ -149,7 +145,7 @@ def test_a_file_that_is_missing_is_named(node: Installation, refused_start: Star
 
 
 @pytest.mark.parametrize("name", ["ha.cf", "authkeys", "haresources"])
-def test_a_directory_in_a_file_s_place(node: Installation, refused_start: Start, name: str) -> None:
+def test_directory_instead_of_a_file(node: Installation, refused_start: Start, name: str) -> None:
     path = node.directories.config / name
     path.unlink(missing_ok=True)
     path.mkdir()
@@ -157,13 +153,13 @@ def test_a_directory_in_a_file_s_place(node: Installation, refused_start: Start,
 
 
 @pytest.mark.parametrize("name", ["ha.cf", "authkeys", "haresources"])
-def test_bytes_that_are_no_text(node: Installation, refused_start: Start, name: str) -> None:
+def test_binary_file(node: Installation, refused_start: Start, name: str) -> None:
     path = node.put(name, "")
     path.write_bytes(b"\xff\xfe\x00binary\x00\n")
     assert f"{path}:" in refused_start()
 
 
-def test_a_restart_does_not_stop_what_could_not_start_again(
+def test_restart_with_invalid_files_does_not_stop_the_node(
     node: Installation, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node.put("ha.cf", HA_CF + "keepalive soon\n")
@@ -173,7 +169,7 @@ def test_a_restart_does_not_stop_what_could_not_start_again(
     assert said.splitlines()[-1] == "heartbeat: nothing was stopped"
 
 
-def test_all_that_is_wrong_in_all_files_is_told_at_once(node: Installation, refused_start: Start) -> None:
+def test_all_errors_are_reported_together(node: Installation, refused_start: Start) -> None:
     node.put("ha.cf", HA_CF + "keepalive soon\ndeadtime never\n")
     node.put("authkeys", "auth 2\n1 sha256 a-secret\n")
     node.put("haresources", "node1 10.0.0.1/99\n")

@@ -1,4 +1,4 @@
-"""Files as guides print them and as other programs leave them."""
+"""Handling of input copied from published guides or written by other programs."""
 
 import bz2
 import io
@@ -27,7 +27,7 @@ REPORT = ("outage/ha-log.txt", "outage/n1/ha-log.txt", "outage/n1/pengine/pe-inp
 
 @pytest.mark.parametrize("above", ["", "tmp/cases/"])
 @pytest.mark.parametrize("kind", ["tar", "zip"])
-def test_the_joined_log_of_a_report_makes_no_node_of_it(tmp_path, kind, above):
+def test_merged_report_log_is_not_mistaken_for_a_node(tmp_path, kind, above):
     path = tmp_path / "report"
     with tarfile.open(path, "w:gz") if kind == "tar" else zipfile.ZipFile(path, "w") as archive:
         for name in REPORT:
@@ -47,20 +47,20 @@ def test_the_joined_log_of_a_report_makes_no_node_of_it(tmp_path, kind, above):
     ("data", "why"),
     [(bz2.compress(b"report" * 99)[:30], "truncated"), (b"\x28\xb5\x2f\xfd....", "compressed with zstd")],
 )
-def test_a_report_that_cannot_be_unpacked_is_told_with_the_cause(tmp_path, data, why):
+def test_corrupt_report_archive_is_reported_with_the_cause(tmp_path, data, why):
     (tmp_path / "report").write_bytes(data)
     with pytest.raises(Failure, match=why):
         open_source(str(tmp_path / "report"))
 
 
 @pytest.mark.parametrize(("rc", "status", "read"), [(-2, 2, 1), (-1, 4, 1), (7, 0, 7), (-1, -1, -1)])
-def test_a_result_below_zero_is_a_failure_unless_it_is_pending(rc, status, read):
+def test_negative_exit_code_is_a_failure_unless_pending(rc, status, read):
     entry = parse_xml(f'<lrm_rsc_op id="d_stop_0" operation="stop" rc-code="{rc}" op-status="{status}"/>')
     assert _history_entry(entry).rc == read
 
 
 @pytest.mark.parametrize("start", ["op_defaults op-options", "rsc_defaults rsc_defaults-options"])
-def test_the_usual_name_of_a_set_may_lack_its_colon(start):
+def test_colon_after_a_standard_set_name_is_optional(start):
     assert parse_line(f"{start} timeout=600") == parse_line(f"{start}: timeout=600")
 
 
@@ -104,20 +104,20 @@ def test_a_unit_may_have_colons():
         "property stonith-enabled=\u201efalse\u201c",
     ],
 )
-def test_false_quotes_in_a_value_are_told(line):
+def test_typographic_quotes_are_reported(line):
     (told,) = warnings_for_object(parse_line(line))
     assert "to quote a value, use" in told
 
 
-def test_an_apostrophe_in_a_text_is_no_false_quote():
+def test_apostrophe_is_not_reported_as_a_typographic_quote():
     assert not warnings_for_object(parse_line('primitive a Dummy params subject="the users\u2019"'))
 
 
-def test_auth_needs_no_blank():
+def test_auth_directive_needs_no_space():
     assert parse_authkeys(b"auth1\n1 sha256 s3cret\n", Path("authkeys")).keys is not None
 
 
-def test_the_key_to_seal_with_is_changed_in_such_a_file_too():
+def test_active_key_can_be_changed_in_an_auth_line_without_a_space():
     data = b"auth1\n1 sha256 s3cret\n2 sha256 an0ther\n"
     changed = with_active_key(data, parse_authkeys(data, Path("authkeys")).keys, 2)
     assert changed == data.replace(b"auth1", b"auth2")
@@ -128,17 +128,17 @@ def test_udp_is_bcast():
 
 
 @pytest.mark.parametrize(("spec", "prefix"), [("192.0.2.50//24/eth0", 24), ("192.0.2.50//eth0", None)])
-def test_empty_parts_of_an_address_are_passed_over(spec, prefix):
+def test_empty_address_fields_are_skipped(spec, prefix):
     result = parse_haresources(f"n1 IPaddr::{spec}\n".encode(), Path("haresources"), ("n1",))
     (address,) = result.lines[0].resources
     assert (address.prefix, address.device) == (prefix, "eth0")
 
 
-def test_a_withdrawn_version_names_the_one_to_write():
+def test_withdrawn_version_error_names_its_replacement():
     (report,) = validate_root(parse(b'<cib validate-with="pacemaker-1.1"/>'))
     assert "Replace it with pacemaker-1.2" in report.text
 
 
-def test_a_value_beyond_the_limit_is_told_as_that():
+def test_value_over_the_limit_is_reported():
     with pytest.raises(ParseError, match="longer than the limit of 10,000,000 bytes"):
         parse(b'<cib a="' + b"x" * 20_000_000 + b'"/>')

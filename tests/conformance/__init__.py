@@ -1,1 +1,1 @@
-"""Checks against recorded results of the programs that this project replaces, where those are at hand."""
+"""Comparisons with recorded results of Pacemaker and crmsh, if the recordings are available."""

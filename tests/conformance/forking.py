@@ -1,7 +1,7 @@
-"""The project's commands without the cost of starting an interpreter for each: one process that forks for every call.
+"""A fork server that runs commands without starting an interpreter for each.
 
-A command is a small script that hands its arguments, environment, directory and standard streams to the server, which
-has everything imported; the server's child runs the tool's own `main` on them and its exit status comes back.
+A small script passes its arguments, environment, directory and standard streams to the server. A forked child runs
+the tool's `main`, and the script returns its exit status.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""A recorded case of the scheduler as a cluster in the simulator, at the very moment of its record.
+"""Builds a simulated cluster in the state that a scheduler regression case recorded.
 
-The machines have in truth what the history says, the members hold its connections, and the DC has its status section.
-The executors remember nothing of it: what joins anew is probed.
+Resources and remote connections are active as the history shows, and the DC has the recorded status. The executors
+have no history, so a node that rejoins is probed.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A recorded case of the scheduler as a cluster in the simulator: its configuration, on machines that run nothing."""
+"""Builds a simulated cluster with the configuration of a scheduler regression case and no active resources."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Access lists beside an installed Pacemaker: for random lists and changes both allow the same, to the same result.
+"""Random ACLs and requests give the same results as in Pacemaker.
 
-Skipped where cibadmin of Pacemaker 2.1 is not installed.
+Skipped unless cibadmin from Pacemaker 2.1 is installed.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ def configuration(data: bytes) -> bytes:
 
 
 @pytest.mark.skipif(not installed(), reason="cibadmin of Pacemaker 2.1 is not installed")
-def test_random_lists_allow_what_they_allow_there(tmp_path: Path) -> None:
+def test_write_access_matches_pacemaker(tmp_path: Path) -> None:
     """Nothing is allowed here that is not allowed there. Who may read everything is allowed the same; others are told
     here of what they can't read as if it were not there (docs/design/cib.md)."""
     path = tmp_path / "cib.xml"
@@ -122,7 +122,7 @@ def test_random_lists_allow_what_they_allow_there(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(not installed(), reason="cibadmin of Pacemaker 2.1 is not installed")
-def test_random_lists_show_what_they_show_there(tmp_path: Path) -> None:
+def test_read_access_matches_pacemaker(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     for seed in range(CASES):
         text = random_document(random.Random(seed))

@@ -1,8 +1,8 @@
-"""The scheduler's cases with remote nodes, guests and bundles, carried out by real controllers in the simulator.
+"""Runs the scheduler regression cases for remote nodes, guests and bundles on simulated controllers.
 
-Each configuration starts on empty machines. The member that holds most connections has its controller restarted, and is
-in standby for a while; a container or guest ends; a remote machine and then a member lose their power; all is stopped.
-At each rest what is active in truth is what the policy engine has placed, and it has nothing more to do.
+Each case starts with no active resources. The member with the most connections restarts its controller and goes
+through standby. A container or guest then exits, a remote node and a member lose power, and everything is stopped.
+After each step, the active resources must match the scheduler's placement, with no actions left.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The scheduler's cases with remote nodes, guests and bundles, carried out by real controllers from their histories.
+"""Resumes the scheduler regression cases for remote nodes, guests and bundles on simulated controllers.
 
-All that a case decides is ordered. Nothing else is stopped, demoted or fenced than what the policy engine's next
-decisions name. Nothing is active too often, and at rest the CIB says what is true.
+Every action in the case must be requested. Only a later transition may cause other stops, demotions or fencing. No
+resource may have too many active instances, and the final CIB must match the actual state.
 """
 
 from __future__ import annotations

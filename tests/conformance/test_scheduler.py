@@ -1,8 +1,8 @@
-"""The policy engine decides as the recorded scheduler did: graph, scores, summary and standard error.
+"""The scheduler reproduces Pacemaker's recorded graphs, scores, summaries and standard error.
 
-The records lie beside the project (shared/conformance) and are skipped where they are not there. Cases that do not
-agree yet are named in scheduler_known_failures.txt, which may only get shorter; those that are decided otherwise on
-purpose in MEANT.
+Skipped if the recordings, which are outside the repository (shared/conformance), are missing.
+scheduler_known_failures.txt lists the remaining mismatches and may only shrink. `MEANT` lists intentional
+differences.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def disagreements(comparator: ModuleType, case: dict[str, Any], scratch: Path) -
 @pytest.mark.conformance
 @pytest.mark.timeout(300)
 @pytest.mark.skipif(not DATA.is_dir(), reason="the records are not beside the project")
-def test_decisions_agree_with_the_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_results_match_the_recordings(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "UTC")
     comparator = load_comparator()
     cases = json.loads((DATA / "scheduler" / "cases.json").read_text(encoding="utf-8"))
@@ -104,6 +104,6 @@ def test_decisions_agree_with_the_records(tmp_path: Path, monkeypatch: pytest.Mo
     assert not repaired, f"these cases agree now, remove them from {KNOWN_FAILURES.name}: {' '.join(repaired)}"
 
 
-def test_the_list_of_known_failures_is_sorted_and_has_no_name_twice() -> None:
+def test_known_failures_are_sorted_and_unique() -> None:
     names = KNOWN_FAILURES.read_text(encoding="utf-8").split()
     assert names == sorted(set(names))

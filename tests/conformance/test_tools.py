@@ -1,7 +1,7 @@
-"""The shell and the tools answer as the recorded ones did: exit status, output, and what is in the CIB afterwards.
+"""The shell and tools reproduce the recorded exit status, output and resulting CIB of crmsh and Pacemaker.
 
-The records lie beside the project (shared/conformance) and are skipped where they are not there. What does not agree
-yet is named in cli_known_failures.txt (cases) and crmsh_known_failures.txt (cases and, after a blank, their check).
+Skipped if the recordings, which are outside the repository (shared/conformance), are missing. Remaining mismatches
+are listed in cli_known_failures.txt (by case) and crmsh_known_failures.txt (by case and check).
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ def failures(tmp_path_factory: pytest.TempPathFactory) -> dict[str, set[str]]:
 
 
 @pytest.mark.parametrize("records", ["cli", "crmsh"])
-def test_what_disagrees_with_the_records_is_what_the_list_names(failures: dict[str, set[str]], records: str) -> None:
+def test_mismatches_equal_the_known_failures(failures: dict[str, set[str]], records: str) -> None:
     path = HERE / f"{records}_known_failures.txt"
     known = set(path.read_text(encoding="utf-8").splitlines())
     failed = failures[records]
@@ -108,6 +108,6 @@ def test_what_disagrees_with_the_records_is_what_the_list_names(failures: dict[s
 
 
 @pytest.mark.parametrize("records", ["cli", "crmsh"])
-def test_each_list_is_sorted_and_has_no_name_twice(records: str) -> None:
+def test_known_failures_are_sorted_and_unique(records: str) -> None:
     names = (HERE / f"{records}_known_failures.txt").read_text(encoding="utf-8").splitlines()
     assert names == sorted(set(names))

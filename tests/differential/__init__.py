@@ -1,8 +1,8 @@
-"""The policy engine beside Pacemaker's own, on documents made by chance.
+"""Differential tests that compare the scheduler with Pacemaker's on random CIBs.
 
-`configuration`, `constraints` and `history` make a document, `decisions` asks both schedulers and compares what they
-decide, `versions` knows where the installed Pacemaker is older than what we follow, `shrink` makes a document smaller
-while the difference persists, and `search` does all that for many seeds:
+`configuration`, `constraints` and `history` generate a CIB. `decisions` runs and compares both schedulers,
+`versions` accounts for known version differences, and `shrink` minimises a failing CIB. `search` repeats this for
+many seeds:
 
     python -m tests.differential.search --seed 1 --count 1000
 """

@@ -1,7 +1,7 @@
-"""Random cluster configurations: options, nodes, resources and defaults.
+"""Generates random cluster options, nodes, resources and defaults.
 
-What can occur is named by features, so that a search may keep to some of them. Nearly every attribute has its usual
-value most of the time: a document in which everything is unusual shows nothing.
+A search can be restricted to named features. Attributes usually keep their common values, because a CIB in which
+everything is unusual rarely reveals a difference.
 """
 
 from __future__ import annotations

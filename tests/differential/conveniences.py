@@ -1,4 +1,4 @@
-"""What spares people writing: templates, tags, and defaults and settings with rules; and several fence devices."""
+"""Generates templates, tags, rule-based defaults and settings, and multiple fence devices."""
 
 from __future__ import annotations
 

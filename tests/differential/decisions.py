@@ -1,8 +1,7 @@
-"""What a scheduler decides about a document, in a form in which two of them can be compared.
+"""Runs both schedulers with `crm_simulate -sS -G` and normalises their output for comparison.
 
-Both are asked the same way (`crm_simulate -sS -G`). Left out of the comparison is what says nothing about decisions:
-numbers of actions, their order in the file, the header of the graph, the names of functions before scores, notices
-among them.
+The comparison ignores action numbers, the order of actions in the file, the graph header, and the function names and
+notices in the score output.
 """
 
 from __future__ import annotations

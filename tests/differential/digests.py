@@ -1,7 +1,6 @@
-"""Gives the operations of a random history the digests that they would have, or others.
+"""Adds matching or mismatching parameter digests to a random operation history.
 
-The digests of what a document's own parameters make up are the engine's; where it were wrong, the other scheduler
-would find every such operation changed.
+Pacekeeper computes the matching digests. If they were wrong, Pacemaker would treat those operations as changed.
 """
 
 from __future__ import annotations

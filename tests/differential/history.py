@@ -1,4 +1,4 @@
-"""A random status: what is known of nodes, and what the operations on them gave."""
+"""Generates a random status section with node states and operation results."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Makes documents odd: what nobody should write, and what a program must survive all the same.
+"""Corrupts CIBs to test the scheduler's robustness.
 
-Numbers that are none or far too large, references to nothing, loops, empty groups, ids that are taken, agents of no
-known class, parts that are missing or there twice.
+It adds invalid or huge numbers, dangling references, loops, empty groups, duplicate ids, unknown agent classes, and
+missing or repeated elements.
 """
 
 from __future__ import annotations

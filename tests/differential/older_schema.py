@@ -1,4 +1,4 @@
-"""Writes a document as an older schema had it: its version, and the names of that time."""
+"""Converts a CIB to an older schema version and its legacy names."""
 
 from __future__ import annotations
 

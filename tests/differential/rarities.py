@@ -1,6 +1,6 @@
-"""What is seldom written, put into a document that is there already: settings at their limits, results that are odd.
+"""Adds boundary values and unusual operation results to a CIB.
 
-Each change is a small one and leaves a document that is valid, so that what it leads to can be told.
+Each change is small and keeps the CIB valid, so that its effect can be identified.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Documents made by chance from a version's grammar, and the same with a mistake.
+"""Generates random CIBs from a schema, with or without an error.
 
-A document has every kind of element that the grammar allows somewhere, in the places where they are allowed, and means
-nothing; its ids are unique and its references lead somewhere.
+The CIBs cover every element type that the schema allows. Their ids are unique and their references resolve, but they
+are not meaningful configurations.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Makes a document smaller while something about it stays true."""
+"""Minimises a CIB while a predicate remains true."""
 
 from __future__ import annotations
 

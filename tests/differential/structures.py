@@ -1,7 +1,7 @@
-"""What may be built in more than one way, put into a document that is there already.
+"""Adds less common resource structures to a CIB, keeping it valid.
 
-Guests in groups, resources inside of others, cloned fence devices, settings of bundles and of remote nodes, parameters
-and roles of operations, sets of settings used twice. Each change leaves a document that is valid.
+These include guests in groups, nested resources, cloned fence devices, bundle and remote node settings, operation
+parameters and roles, and shared attribute sets.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The policy engine decides as the installed Pacemaker about documents made by chance.
+"""The scheduler agrees with the installed Pacemaker on random CIBs.
 
-`cases` has those about which it once did not, made small: a document named by what it shows, and beside it what is
-decided. With PACEKEEPER_REWRITE=1 in the environment that is written anew; look at the difference before you keep it.
+`cases` contains minimised regression inputs and their expected results. Set PACEKEEPER_REWRITE=1 to regenerate the
+results, and review the diff before committing it.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def report(seed: int, kind: str, parts: list[str], peer: Decision, ours: Decisio
 @pytest.mark.timeout(0 if FULL else 1200)
 @needs_peer
 @pytest.mark.parametrize("kind", KINDS)
-def test_random_documents_are_decided_alike(kind: str, tmp_path: Path) -> None:
+def test_random_documents_match_pacemaker(kind: str, tmp_path: Path) -> None:
     first, refused, excused = first_seed(f"documents ({kind})"), 0, 0
     unsorted: list[str] = []
     for seed in range(first, first + DOCUMENTS):
@@ -90,7 +90,7 @@ def test_random_documents_are_decided_alike(kind: str, tmp_path: Path) -> None:
 
 @needs_peer
 @pytest.mark.parametrize(("kind", "seed"), [(kind, seed) for kind, seeds in KNOWN_SEEDS.items() for seed in seeds])
-def test_documents_that_once_made_a_difference_are_decided_alike(kind: str, seed: int, tmp_path: Path) -> None:
+def test_regression_documents_match_pacemaker(kind: str, seed: int, tmp_path: Path) -> None:
     parts, peer, ours = disagreement(KINDS[kind](seed), tmp_path)
     assert not parts, report(seed, kind, parts, peer, ours)
 
@@ -102,7 +102,7 @@ def written(decision: Decision) -> str:
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_a_case_is_decided_as_written(path: Path, tmp_path: Path) -> None:
+def test_case_matches_its_expected_result(path: Path, tmp_path: Path) -> None:
     text = written(ask_ours(path.read_bytes(), tmp_path))
     expected = path.with_suffix(".txt")
     if os.environ.get("PACEKEEPER_REWRITE") == "1":
@@ -112,7 +112,7 @@ def test_a_case_is_decided_as_written(path: Path, tmp_path: Path) -> None:
 
 @needs_peer
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_a_case_is_decided_alike(path: Path, tmp_path: Path) -> None:
+def test_case_matches_pacemaker(path: Path, tmp_path: Path) -> None:
     parts, peer, ours = disagreement(path.read_bytes(), tmp_path)
     assert not parts, "\n".join(describe(parts, peer, ours))
 
@@ -124,7 +124,7 @@ def test_documents_are_valid(seed: int, tmp_path: Path) -> None:
 
 
 @needs_peer
-def test_a_difference_in_what_a_preference_weighs_is_noticed(tmp_path: Path) -> None:
+def test_score_difference_is_detected(tmp_path: Path) -> None:
     preference = b'node="n1" score="50"/>'
     document = next(
         text
@@ -153,7 +153,7 @@ colocation c-with-b 100000 c b
 
 
 @needs_peer
-def test_a_chain_of_colocations_weighs_more_for_the_older_version_and_that_is_named(tmp_path: Path) -> None:
+def test_colocation_chain_scores_are_a_known_version_difference(tmp_path: Path) -> None:
     found = compare(etree.tostring(read(CHAIN).root), tmp_path)
     assert "a allocation score on n1: 1" in found.ours.scores
     assert "a allocation score on n1: 100" in found.peer.scores
@@ -161,7 +161,7 @@ def test_a_chain_of_colocations_weighs_more_for_the_older_version_and_that_is_na
 
 
 @needs_peer
-def test_a_difference_without_anything_newer_is_not_excused(tmp_path: Path) -> None:
+def test_difference_without_a_newer_feature_is_not_excused(tmp_path: Path) -> None:
     document = etree.tostring(read(CHAIN.partition("colocation")[0]).root)
     found = compare(document, tmp_path)
     assert found.parts == []
@@ -175,7 +175,7 @@ def test_the_same_seed_gives_the_same_document() -> None:
     assert generate(1) != generate(2)
 
 
-def test_every_document_can_be_decided(tmp_path: Path) -> None:
+def test_every_document_can_be_scheduled(tmp_path: Path) -> None:
     decisions = [ask_ours(generate(seed), tmp_path) for seed in range(60)]
 
     assert all(decision.status for decision in decisions)
@@ -184,14 +184,14 @@ def test_every_document_can_be_decided(tmp_path: Path) -> None:
 
 @needs_peer
 @pytest.mark.parametrize("seed", [4, 45, 56])
-def test_what_waits_for_something_outside_of_the_graph_does_so_at_the_peer_too(seed: int, tmp_path: Path) -> None:
+def test_dangling_graph_inputs_also_occur_in_pacemaker(seed: int, tmp_path: Path) -> None:
     ours, peer = ask_ours(generate(seed), tmp_path), ask_peer(generate(seed), tmp_path)
     outside = [edge for edge in ours.edges if edge.startswith("missing")]
     assert outside
     assert outside == [edge for edge in peer.edges if edge.startswith("missing")]
 
 
-def test_a_document_is_made_smaller_until_nothing_can_go() -> None:
+def test_shrinking_reaches_a_minimal_document() -> None:
     document = (
         b'<cib><configuration><resources><a id="1" x="y"><b/></a><c id="2" z="w"/></resources></configuration></cib>'
     )
@@ -199,7 +199,7 @@ def test_a_document_is_made_smaller_until_nothing_can_go() -> None:
     assert [element.tag for element in small.iter()] == ["cib", "configuration", "resources", "c"]
 
 
-def test_numbers_and_order_of_actions_do_not_count() -> None:
+def test_action_numbers_and_order_are_ignored() -> None:
     def graph(first: int, second: int) -> bytes:
         synapses = [
             f'<synapse><action_set><rsc_op id="{first}" operation="start" operation_key="a_start_0" on_node="n"/>'

@@ -1,4 +1,4 @@
-"""What the lab's session does with the inputs that its clusters keep: tell them apart, and compare them."""
+"""Scheduler inputs saved by lab clusters are deduplicated and compared with Pacemaker."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def kept(tmp_path: Path, *documents: bytes) -> KeptInputs:
     return inputs
 
 
-def test_inputs_that_differ_in_counters_and_times_alone_are_one(tmp_path: Path) -> None:
+def test_inputs_differing_only_in_counters_and_times_are_duplicates(tmp_path: Path) -> None:
     later = HEALTHY.replace("vip start 0", "vip start 0 at=7 exec-time=9")
     other = HEALTHY.replace("vip start 0", "vip start 1")
     inputs = kept(tmp_path, document(HEALTHY), document(later, epoch="9"), document(other), b"torn")
@@ -57,7 +57,7 @@ def test_inputs_that_differ_in_counters_and_times_alone_are_one(tmp_path: Path) 
     assert {test for test, _ in inputs.documents()} == {"a test"}
 
 
-def test_an_older_reader_is_told_what_is_so_and_not_since_when() -> None:
+def test_membership_timestamps_become_states_for_older_pacemaker() -> None:
     root, _ = build(HEALTHY + "node n2\nstate n1 in_ccm=17 crmd=18\nstate n2 in_ccm=0 crmd=0")
     del root.attrib["crm_feature_set"]
     before = meaning(root)
@@ -68,7 +68,7 @@ def test_an_older_reader_is_told_what_is_so_and_not_since_when() -> None:
 
 
 @pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
-def test_so_many_inputs_are_compared_as_is_asked_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_requested_number_of_inputs_is_compared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "UTC")
     inputs = kept(tmp_path, document(HEALTHY), document(HEALTHY + "node n2 standby=on"))
     assert compare(inputs, tmp_path, None) == (2, [])
@@ -76,7 +76,7 @@ def test_so_many_inputs_are_compared_as_is_asked_for(tmp_path: Path, monkeypatch
 
 
 @pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
-def test_what_was_upgraded_to_a_schema_that_the_installed_one_lacks_is_compared_too(tmp_path: Path) -> None:
+def test_inputs_with_a_newer_schema_are_also_compared(tmp_path: Path) -> None:
     database = '<primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/>'
     root, _ = build(f'{HEALTHY}option crmd-transition-delay=1s\nxml resources <master id="ms">{database}</master>')
     upgrade_to_4(root)

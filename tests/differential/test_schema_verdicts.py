@@ -1,4 +1,4 @@
-"""Documents made by chance, with and without a mistake, are valid for us when they are for the installed crm_verify."""
+"""Schema validation agrees with the installed crm_verify on random valid and invalid CIBs."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def check(root: Element, path: Path, what: str) -> bool:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_what_a_grammar_allows_is_valid_for_pacemaker(version: str, tmp_path: Path) -> None:
+def test_generated_documents_are_valid_for_pacemaker(version: str, tmp_path: Path) -> None:
     chance = Random(version)
     for _ in range(3):
         assert check(valid_document(version, chance), tmp_path / "cib.xml", version)
@@ -60,7 +60,7 @@ def test_what_a_grammar_allows_is_valid_for_pacemaker(version: str, tmp_path: Pa
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_mutants_are_judged_alike(tmp_path: Path) -> None:
+def test_mutated_documents_get_the_same_verdict(tmp_path: Path) -> None:
     verdicts, seed = Counter[bool](), first_seed("mutants")
     while verdicts.total() < MUTANTS:
         chance = Random(seed)

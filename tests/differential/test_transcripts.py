@@ -1,7 +1,7 @@
-"""The installed Pacemaker decides as the transcripts of the policy engine say.
+"""The installed Pacemaker agrees with the scheduler transcripts.
 
-Each transcript describes a cluster; its document is given to both. Where the installed one (Debian 12: 2.1.5) is older
-than what the transcripts follow (3.0.2), the transcript is listed here with what is newer in it.
+The transcripts follow Pacemaker 3.0.2. Those that need behaviour missing from the installed version (2.1.5 on Debian
+12) are listed here with the reason.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def differences(path: Path, scratch: Path) -> list[str]:
 @pytest.mark.slow
 @pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_the_installed_pacemaker_decides_as_the_transcript_says(path: Path, tmp_path: Path) -> None:
+def test_installed_pacemaker_matches_the_transcript(path: Path, tmp_path: Path) -> None:
     if path.stem in MEANT:
         assert "actions" in compare(document_of(path), tmp_path).parts, f"it is not so any more: {MEANT[path.stem]}"
         return
@@ -67,5 +67,5 @@ def test_the_installed_pacemaker_decides_as_the_transcript_says(path: Path, tmp_
         assert not found, "\n".join(found)
 
 
-def test_every_listed_transcript_is_there() -> None:
+def test_every_listed_transcript_exists() -> None:
     assert {*NEWER, *MEANT} <= {path.stem for path in CASES}

@@ -1,8 +1,8 @@
-"""Where the installed Pacemaker (Debian 12: 2.1.5) is older than the one that we follow (3.0.2).
+"""Known differences between the installed Pacemaker (2.1.5 on Debian 12) and the reference version, 3.0.2.
 
-Some differences are avoided by the generator, which says so where it does. What the versions only write differently is
-made equal here (`forgive`); what they decide differently is named (`version_difference`). Each is backed by the
-recorded decisions of the newer version, or by the paragraph of its specification that is given.
+The generator avoids some differences. `forgive` normalises differences in output, and `version_difference`
+identifies differences in scheduling. Each is supported by recorded results of the newer version or by the cited
+paragraph of its specification.
 """
 
 from __future__ import annotations

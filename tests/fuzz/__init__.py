@@ -1,12 +1,10 @@
-"""Coverage-guided fuzzing of our parsers and doors; docs/design/testing.md says how it is run.
+"""Coverage-guided fuzzing of parsers and network endpoints. See docs/design/testing.md for usage.
 
-| module | what |
-|---|---|
-| `target` | what a target is, and its sandbox |
-| `targets/` | what is called with an input, in this process, and what has to hold then |
-| `corpus/` | a folder for each target: seeds, and the inputs that once showed a fault |
-| `mutation` | changes that keep the form of an input, so that it gets past the first check |
-| `__main__` | the search, by atheris |
+- `target` defines fuzz targets and their sandbox.
+- `targets/` contains the in-process targets and their assertions.
+- `corpus/` has seeds and regression inputs for each target.
+- `mutation` provides structure-aware mutations.
+- `__main__` runs atheris.
 
-tests/property/test_fuzz_corpus.py replays the corpus, which needs no fuzzer.
+tests/property/test_fuzz_corpus.py replays the corpus without a fuzzer.
 """

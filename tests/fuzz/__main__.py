@@ -1,7 +1,6 @@
-"""Searches for inputs that our parsers and doors fail on, each target in a process of its own.
+"""Fuzzes each target in a separate process, and exits with status 1 if it finds a failure.
 
-`new` counts the edges that this search has added. What it has learnt stays in build/fuzz, and the next search goes
-on from there. Exit code 1: there is a fault.
+`new` counts the coverage edges that this run added. The next run resumes from the corpus in build/fuzz.
 """
 
 import argparse

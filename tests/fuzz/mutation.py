@@ -1,4 +1,4 @@
-"""Changes that keep the form of an input. Those of bytes alone seldom get past the parser of XML or of msgpack."""
+"""Structure-aware mutations. Random byte changes rarely get past the XML or msgpack parser."""
 
 import re
 from contextlib import suppress

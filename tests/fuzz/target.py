@@ -1,4 +1,4 @@
-"""What a target is, and the sandbox in which it is called."""
+"""The definition of a fuzz target and its sandbox."""
 
 import os
 import shutil

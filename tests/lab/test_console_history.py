@@ -12,8 +12,8 @@ import pytest
 from console.cib_source import open_origin
 from lab.probe import boottime_ms
 from tests.lab.conftest import RESOURCES, ClusterMaker
+from tests.unit.console.test_history import let_in
 from tests.unit.console.test_pages import words
-from tests.unit.console.test_past import let_in
 
 pytestmark = pytest.mark.lab
 

@@ -1,4 +1,4 @@
-"""The classic files may contain anything: reading them ends, and gives either a configuration or an error."""
+"""Parsing arbitrary ha.cf, authkeys and haresources files terminates with a result or an error."""
 
 from pathlib import Path
 
@@ -78,7 +78,7 @@ GROUPS = st.lists(
 
 
 @given(GROUPS, st.sampled_from(["", "resource.d", "init.d"]))
-def test_what_passes_the_check_becomes_a_valid_configuration(groups: list[str], place: str) -> None:
+def test_accepted_files_produce_a_valid_configuration(groups: list[str], place: str) -> None:
     data = "\n".join(groups).encode(errors="replace")
     result = parse_haresources(data, PATH, ("node1",))
     if has_errors(result.problems) or not result.lines:

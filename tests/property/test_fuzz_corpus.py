@@ -1,4 +1,4 @@
-"""Each seed, and each input that once showed a fault, is taken or refused as its target says."""
+"""Replays the fuzz seeds and regression inputs against their targets."""
 
 import socket
 import subprocess
@@ -26,7 +26,7 @@ def _agents_are_asked_anew():
 
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=LONG.get(name, ())) for name in TARGETS])
-def test_the_corpus_shows_no_fault(name, tmp_path):
+def test_corpus_causes_no_failure(name, tmp_path):
     target = TARGETS[name]
     examples = target.examples()
     inputs = [*target.kept(), *examples[:: len(examples) // EXAMPLES_MAX + 1]]
@@ -41,11 +41,11 @@ def test_the_corpus_is_small_and_all_of_it_is_replayed():
 
 
 @pytest.mark.parametrize("name", ["login", "joining", "local-sockets", "privileged", "datagram", "stored-state"])
-def test_a_field_that_is_nested_thousands_deep_is_refused_like_other_nonsense(name, tmp_path):
+def test_deeply_nested_field_is_rejected(name, tmp_path):
     TARGETS[name].give(deepened(TARGETS[name].examples()[-1], 3000), tmp_path)
 
 
-def test_an_input_reaches_nothing_beside_the_scratch_directory(tmp_path):
+def test_input_cannot_escape_the_scratch_directory(tmp_path):
     scratch, beside = tmp_path / "a", tmp_path / "ab"
     scratch.mkdir()
     beside.write_text("kept")

@@ -13,7 +13,7 @@ from manage.drill.live.preflight import readiness, unsupported
 from tests.simulation.test_bundle_primary import Site, bundle, location
 from tests.simulation.test_drill import NOW, document_of
 from tests.simulation.test_remote_nodes import MEMBERS, cib, running
-from tests.unit.manage.test_real_drill import GOOD, MARK, STATE, change, set_transient_attribute
+from tests.unit.manage.test_live_drill import GOOD, MARK, STATE, change, set_transient_attribute
 
 pytestmark = pytest.mark.simulation
 

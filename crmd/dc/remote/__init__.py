@@ -4,7 +4,7 @@ Pure modules:
 
     session       the link states of a node, and their transition table
     states        the state of a node at a decision, and the actions that each state blocks
-    graph_filter  removes blocked actions from a transition graph
+    transition_filter  removes blocked actions from a transition graph
     containers    translates between a bundle node and the executor of its host
 
 Modules that write the CIB, send messages or set timers:
@@ -13,5 +13,5 @@ Modules that write the CIB, send messages or set timers:
     joins         handles the messages that members relay from remote nodes
     nodes         applies the states to each decision, and runs their deadlines
     reachability  has members ping nodes that were unreachable
-    first_use     delays the first use until all members support remote nodes
+    mixed_version_guard     delays the first use until all members support remote nodes
 """

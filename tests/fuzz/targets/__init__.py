@@ -1,6 +1,6 @@
-"""Each target takes bytes. It may be refused in the way that its callers expect; whatever else is raised is a fault.
+"""Fuzz targets. Each takes bytes, and any exception that its callers do not expect is a failure.
 
-They import what they call by themselves: a search loads only that.
+Targets import their dependencies lazily, so that a run loads only the code under test.
 """
 
 from tests.fuzz.target import Target

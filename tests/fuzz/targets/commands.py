@@ -1,4 +1,4 @@
-"""What people and scripts type, with a file for the cluster."""
+"""Fuzz targets for command lines, run against a CIB file."""
 
 import io
 import os

@@ -1,4 +1,4 @@
-"""The CIB, its changes, and the expressions in it."""
+"""Fuzz targets for the CIB, its changes and its expressions."""
 
 from contextlib import suppress
 from functools import cache

@@ -1,4 +1,4 @@
-"""Sockets and ports: what comes in, behind TLS where there is that."""
+"""Fuzz targets for data received on sockets, after any TLS decryption."""
 
 import asyncio
 import io

@@ -1,4 +1,4 @@
-"""What other programs say."""
+"""Fuzz targets for parsers of other programs' output."""
 
 from contextlib import suppress
 from datetime import UTC

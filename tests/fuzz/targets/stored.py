@@ -1,4 +1,4 @@
-"""What is kept on disk, and carried to other machines."""
+"""Fuzz targets for files that are stored on disk or copied between machines."""
 
 import gzip
 import io

@@ -1,4 +1,4 @@
-"""Files and values that people write."""
+"""Fuzz targets for hand-written configuration files and values."""
 
 from contextlib import suppress
 from zoneinfo import ZoneInfo

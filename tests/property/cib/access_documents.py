@@ -1,4 +1,4 @@
-"""Random documents with access lists, and random requests of the user whom they limit."""
+"""Generates random CIBs with ACLs, and random requests from a restricted user."""
 
 from __future__ import annotations
 

@@ -1,5 +1,4 @@
-"""Access lists hold: what is written was allowed before and is afterwards, what is answered was readable, and nobody
-can ask for what he may not read."""
+"""Random requests cannot read, infer or write data that an ACL denies."""
 
 from __future__ import annotations
 
@@ -78,7 +77,7 @@ def ask(document: Document, request: Request) -> tuple[object, ...]:
 
 
 @given(SEEDS)
-def test_what_is_written_was_allowed_before_and_is_afterwards(seed: int) -> None:
+def test_write_requires_permission_before_and_after_the_change(seed: int) -> None:
     chance = Random(seed)
     document = random_document(chance)
     before = document.copy()
@@ -114,7 +113,7 @@ def test_what_is_written_was_allowed_before_and_is_afterwards(seed: int) -> None
 
 
 @given(SEEDS)
-def test_what_is_answered_was_readable(seed: int) -> None:
+def test_replies_contain_only_readable_data(seed: int) -> None:
     chance = Random(seed)
     document = random_document(chance)
     judge = Judge(document, document)
@@ -155,7 +154,7 @@ def vary(document: Document, chance: Random) -> tuple[Document, set[str]]:
 
 
 @given(SEEDS)
-def test_nobody_can_ask_for_what_he_may_not_read(seed: int) -> None:
+def test_queries_cannot_probe_hidden_data(seed: int) -> None:
     chance = Random(seed)
     one = random_document(chance)
     other, gone = vary(one, chance)
@@ -176,7 +175,7 @@ def test_nobody_can_ask_for_what_he_may_not_read(seed: int) -> None:
 
 
 @given(SEEDS)
-def test_what_a_user_can_not_see_is_not_lost_by_replacing_what_he_sees(seed: int) -> None:
+def test_replace_preserves_hidden_elements(seed: int) -> None:
     chance = Random(seed)
     document = random_document(chance)
     before = document.copy()
@@ -187,7 +186,7 @@ def test_what_a_user_can_not_see_is_not_lost_by_replacing_what_he_sees(seed: int
 
 
 @given(SEEDS)
-def test_the_other_nodes_get_what_a_limited_user_wrote(seed: int) -> None:
+def test_writes_of_a_restricted_user_are_replicated(seed: int) -> None:
     chance = Random(seed)
     document = random_document(chance)
     elsewhere = document.copy()

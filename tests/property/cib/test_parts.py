@@ -1,4 +1,4 @@
-"""What is put together from the parts of a configuration is what the whole of it gives, whatever was changed."""
+"""Incremental validation, digests and serialisation match those of the whole configuration."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def same_as_the_whole(parts: ConfigurationParts) -> None:
 
 @settings(max_examples=100, deadline=None)
 @given(st.sampled_from(VERSIONS), st.integers(0, 2**32))
-def test_a_changed_configuration_is_valid_by_its_parts_exactly_when_it_is_as_a_whole(version: str, seed: int) -> None:
+def test_incremental_validation_matches_full_validation(version: str, seed: int) -> None:
     chance = Random(seed)
     document = Document(valid_document(f"pacemaker-{version}", chance))
     parts = ConfigurationParts(document)
@@ -47,7 +47,7 @@ def test_a_changed_configuration_is_valid_by_its_parts_exactly_when_it_is_as_a_w
 
 @settings(max_examples=60, deadline=None)
 @given(documents(), st.data())
-def test_digest_and_text_follow_every_change_and_its_end(data: bytes, choice: st.DataObject) -> None:
+def test_digest_and_text_stay_current_across_changes(data: bytes, choice: st.DataObject) -> None:
     document = at_version(data, 1)
     parts = ConfigurationParts(document)
     same_as_the_whole(parts)
@@ -62,7 +62,7 @@ def test_digest_and_text_follow_every_change_and_its_end(data: bytes, choice: st
     same_as_the_whole(parts)
 
 
-def test_only_what_changed_is_judged_again() -> None:
+def test_only_changed_parts_are_revalidated() -> None:
     document = Document(valid_document("pacemaker-3.9", Random(1)))
     resources = document.root.find("configuration/resources")
     assert resources is not None

@@ -1,4 +1,4 @@
-"""Laws of patches: what is found by comparing, or read off a journal, leads to exactly the other document."""
+"""A patch from a diff or a change journal reproduces the target document exactly."""
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -56,7 +56,7 @@ def test_applying_the_difference_gives_the_other_document(before: bytes, after: 
 
 @settings(max_examples=40, deadline=None)
 @given(documents(), documents())
-def test_a_patch_is_the_same_after_it_travelled_as_xml(before: bytes, after: bytes) -> None:
+def test_patch_round_trips_as_xml(before: bytes, after: bytes) -> None:
     patch = diff(at_version(before, 1), at_version(after, 2))
     assert Patch.from_xml(patch.to_xml()) == patch
 
@@ -78,9 +78,7 @@ def nodes_of(document: Document) -> list[Element]:
 
 @settings(max_examples=120, deadline=None)
 @given(documents(), st.data())
-def test_changes_read_off_the_journal_lead_another_copy_to_the_same_document(
-    data: bytes, choice: st.DataObject
-) -> None:
+def test_journal_patch_reproduces_the_document(data: bytes, choice: st.DataObject) -> None:
     document = at_version(data, 1)
     copy = document.copy()
     for _ in range(choice.draw(st.integers(0, 5))):
@@ -112,7 +110,7 @@ def edit(document: Document, choice: st.DataObject) -> None:
         document.remove_attribute(node, choice.draw(st.sampled_from(["name", "value"])))
 
 
-def test_a_comment_that_goes_after_something_was_put_before_it_is_the_one_that_goes_elsewhere() -> None:
+def test_correct_comment_is_deleted_after_an_insertion_before_it() -> None:
     data = b"<cib><configuration><nvpair><!--one--><nvpair/><!--two--></nvpair></configuration><status/></cib>"
     document = at_version(data, 1)
     copy = document.copy()
@@ -125,7 +123,7 @@ def test_a_comment_that_goes_after_something_was_put_before_it_is_the_one_that_g
     assert copy.to_compact_bytes() == document.to_compact_bytes()
 
 
-def test_an_element_that_gets_another_id_and_then_goes_is_gone_elsewhere_too() -> None:
+def test_renamed_then_deleted_element_is_deleted_in_the_copy() -> None:
     data = b"<cib><configuration><nvpair id='a'/></configuration><status/></cib>"
     document = at_version(data, 1)
     copy = document.copy()

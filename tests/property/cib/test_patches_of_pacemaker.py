@@ -97,7 +97,7 @@ def written(folder: Path, name: str, data: bytes) -> Path:
 
 @slow_start
 @given(pairs(comments=True))
-def test_pacemaker_applies_what_we_find(tmp_path: Path, documents: tuple[Document, Document]) -> None:
+def test_pacemaker_applies_our_patches(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     source = written(tmp_path, "old.xml", old.to_bytes())
     for changes in (PacemakerComparison().changes(old.root, new.root), compare(old.root, new.root)):
@@ -107,9 +107,7 @@ def test_pacemaker_applies_what_we_find(tmp_path: Path, documents: tuple[Documen
 
 @slow_start
 @given(pairs(comments=False))
-def test_we_apply_what_pacemaker_finds_and_find_it_in_the_same_words(
-    tmp_path: Path, documents: tuple[Document, Document]
-) -> None:
+def test_pacemaker_patches_apply_and_equal_ours(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     data = peer("-o", written(tmp_path, "old.xml", old.to_bytes()), "-n", written(tmp_path, "new.xml", new.to_bytes()))
     ours = PacemakerComparison().changes(old.root, new.root)
@@ -144,7 +142,7 @@ def expressible_pairs(draw: st.DrawFn) -> tuple[Document, Document]:
 
 @slow_start
 @given(expressible_pairs())
-def test_we_apply_patches_of_the_older_format(tmp_path: Path, documents: tuple[Document, Document]) -> None:
+def test_legacy_patches_apply(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     data = peer("-o", written(tmp_path, "old.xml", old.to_bytes()), "-n", written(tmp_path, "new.xml", new.to_bytes()))
     if b'format="1"' not in data:

@@ -1,4 +1,4 @@
-"""Replicas under crashes, partitions, slow disks and messages in any interleaving: what was promised holds."""
+"""Replication is durable and exactly-once under crashes, partitions, slow disks and any message order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Loops of starting orders are found exactly where the policy engine can't start all resources."""
+"""An ordering loop is reported exactly when the scheduler cannot start all resources."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def started(graph: Graph) -> int:
     return sum(action.kind == RSC_OP and action.task == "start" for action in actions)
 
 
-def test_loops_are_told_where_the_policy_engine_has_one() -> None:
+def test_reported_loops_match_the_scheduler() -> None:
     def agrees(seed: int) -> int:
         document = configuration(Random(seed))
         sections = [document.section(name) for name in ("resources", "constraints", "tags")]

@@ -1,4 +1,4 @@
-"""Clones of the kinds that large clusters have, for random documents that are decided about."""
+"""Generates clones typical of large clusters for random scheduler inputs."""
 
 from __future__ import annotations
 

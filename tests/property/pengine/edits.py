@@ -1,7 +1,6 @@
-"""Random changes of a document, such as a cluster, people, and odd tools make: what patches are made of.
+"""Generates random CIB edits for patch tests.
 
-Most of them go by names and attributes that occur in the document, so that they mean something; nothing looks after
-the schema.
+Most edits reuse names and attributes from the document, so that they affect the result. They may violate the schema.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A state that followed patches is the state of the patched document, and the same is decided about it."""
+"""Applying patches gives the same scheduler state and transition as parsing the patched CIB."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def follow(seed: int) -> int:
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_after_any_patches_the_state_and_the_decision_are_those_of_the_patched_document() -> None:
+def test_incremental_state_and_transition_match_a_full_parse() -> None:
     assert try_seeds(follow, SEQUENCES) > SEQUENCES * PATCHES * 0.9
 
 
@@ -123,7 +123,7 @@ def parts(state: ClusterState) -> list[object]:
     return [*fields, *state.nodes, *state.resources, *state.constraints, *children, *histories]
 
 
-def test_what_says_the_same_after_a_patch_is_the_same_object() -> None:
+def test_unchanged_objects_are_reused() -> None:
     compared = 0
     for seed in range(20):
         chance = Random(seed)

@@ -1,4 +1,4 @@
-"""Decisions that leave out what has not changed are those about the whole document."""
+"""Incremental scheduler runs give the same transitions as full runs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
 from tests.property.pengine.test_incremental import NOW, versioned
-from tests.property.pengine.test_resting import LEFT, LOST, MEMBER, calm, disturb, synapses
+from tests.property.pengine.test_settled_resources import LEFT, LOST, MEMBER, calm, disturb, synapses
 from tests.seeds import FULL, try_seeds
 
 CLUSTERS = 2000 if FULL else 60
@@ -111,7 +111,7 @@ def follow(seed: int, *, cloned: bool = False) -> int:
 
 
 @pytest.mark.parametrize("seed", [101327, 300305, 700000522, 700001415])
-def test_clusters_that_were_once_decided_otherwise(seed: int) -> None:
+def test_regression_clusters(seed: int) -> None:
     """A clone on a node that has left and may have to be fenced; a guest that comes up and has to be probed.
 
     A node that comes in standby; what is left of a resource whose name a clone's has now.
@@ -121,11 +121,11 @@ def test_clusters_that_were_once_decided_otherwise(seed: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_clones_that_lose_a_node_are_decided_about_as_in_a_whole_run() -> None:
+def test_clones_that_lose_a_node_match_a_full_run() -> None:
     assert try_seeds(partial(follow, cloned=True), CLUSTERS) > CLUSTERS
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_what_has_not_changed_is_left_out_and_the_decision_is_that_about_the_whole() -> None:
+def test_skipping_unchanged_resources_matches_a_full_run() -> None:
     assert try_seeds(follow, CLUSTERS) > CLUSTERS

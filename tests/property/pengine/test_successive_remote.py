@@ -1,4 +1,4 @@
-"""Successive decisions are those about the whole document while remote, guest and bundle nodes come and go."""
+"""Incremental scheduler runs match full runs while remote, guest and bundle nodes join and leave."""
 
 from __future__ import annotations
 
@@ -103,5 +103,5 @@ def follow(seed: int) -> int:
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_what_rests_beside_remote_nodes_is_left_out_and_the_decision_is_that_about_the_whole() -> None:
+def test_incremental_run_with_remote_nodes_matches_a_full_run() -> None:
     assert try_seeds(follow, CLUSTERS) > CLUSTERS

@@ -1,12 +1,13 @@
-"""Small clusters written as a few lines, for tests of the policy engine.
+"""A compact text format that describes clusters for scheduler tests.
 
-One line says one thing, much as in the shell: `node`, `primitive`, `group`, `clone`, `location`, `colocation`,
-`order`, `option`, `defaults`; `history NODE RESOURCE TASK[=INTERVAL_MS] RC` tells what happened, `attribute NODE
-NAME=VALUE` what a node says of itself, `quorum no` and `now SECONDS` the circumstances. Histories are in the order
-in which the operations ran. Constraints take further attributes as NAME=VALUE. What has no line of its own is written
-as the element that it is: `xml SECTION <ELEMENT .../>`, and `schema NAME` says what the document is written for.
+The configuration lines resemble crm syntax: `node`, `primitive`, `group`, `clone`, `location`, `colocation`,
+`order`, `option` and `defaults`. Constraints accept extra NAME=VALUE attributes. `xml SECTION <ELEMENT .../>` adds
+raw XML, and `schema NAME` selects the schema.
 
-`show scores`, `show limits`, `show notes` and `show action KEY NAME...` ask for more than what is done.
+`history NODE RESOURCE TASK[=INTERVAL_MS] RC` records an operation result, in execution order. `attribute NODE
+NAME=VALUE` sets a node attribute, `quorum no` removes quorum, and `now SECONDS` sets the time.
+
+`show scores`, `show limits`, `show notes` and `show action KEY NAME...` request additional output.
 """
 
 from __future__ import annotations

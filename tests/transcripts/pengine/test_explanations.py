@@ -1,6 +1,6 @@
-"""Runs the transcripts of explanations: a small cluster, what is asked about it, and what a person is told.
+"""Replays the transcripts of placement explanations.
 
-The form is that of the other transcripts (see `clusters`), with a last line `explain RESOURCE [NODE]`.
+Each describes a cluster (see `clusters`), followed by the line `explain RESOURCE [NODE]`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def decided(given: ClusterText) -> Cluster:
 
 
 @pytest.mark.parametrize("path", EXPLANATIONS, ids=[path.stem for path in EXPLANATIONS])
-def test_a_person_is_told_what_the_transcript_says(path: Path) -> None:
+def test_explanation_matches_the_transcript(path: Path) -> None:
     given, _, expected = path.read_text(encoding="utf-8").partition(LINE)
     text, _, question = given.rstrip("\n").rpartition("\n")
     cluster = decided(read(text))
@@ -55,7 +55,7 @@ def test_every_resource_is_explained_on_every_node(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_the_contributions_that_count_lead_to_the_score(path: Path) -> None:
+def test_effective_contributions_sum_to_the_score(path: Path) -> None:
     cluster = decided(read(path.read_text(encoding="utf-8").partition(LINE)[0]))
     for resource in cluster.resources:
         for part in explain(cluster, resource.id).parts:
@@ -64,7 +64,7 @@ def test_the_contributions_that_count_lead_to_the_score(path: Path) -> None:
                     assert view.contributions[-1].result == view.score, (part.id, view.node)
 
 
-def test_a_name_that_is_not_there_comes_with_those_that_are() -> None:
+def test_unknown_name_lists_the_valid_names() -> None:
     cluster = decided(read("option stonith-enabled=false\nnode n1\nprimitive vip ocf:heartbeat:Dummy"))
     with pytest.raises(NothingToExplain) as wrong_resource:
         explain(cluster, "vib")

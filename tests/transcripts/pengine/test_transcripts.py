@@ -1,7 +1,7 @@
-"""Runs the transcripts of the policy engine: a small cluster, what is decided about it and in which order it is done.
+"""Replays the scheduler transcripts, which record the actions for a small cluster and their order.
 
-A transcript is a comment that says what it shows, the cluster (see `clusters`), a line of dashes, and the output. With
-PACEKEEPER_REWRITE=1 in the environment the outputs are written anew; look at the difference before you keep it.
+A transcript has a comment, the cluster (see `clusters`), a line of dashes and the expected output. Set
+PACEKEEPER_REWRITE=1 to regenerate the output, and review the diff before committing it.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def _shown(words: list[str], cluster: Cluster, graph: Graph) -> list[str]:
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_the_cluster_is_run_as_the_transcript_says(path: Path) -> None:
+def test_actions_match_the_transcript(path: Path) -> None:
     given, _, expected = path.read_text(encoding="utf-8").partition(LINE)
     output = play(given)
     if os.environ.get("PACEKEEPER_REWRITE") == "1":

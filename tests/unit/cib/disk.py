@@ -1,8 +1,8 @@
-"""A disk in memory that a power cut may end between any two calls of the system, and what is left on it then.
+"""An in-memory disk that simulates a power failure between any two system calls.
 
-What POSIX promises, and nothing beyond it: the content of a file is safe after fsync of the file, names are safe after
-fsync of the directory. Of everything later any part may be there, in any order: each name has one of the files that it
-had since, each content is the old one, the new one, or torn.
+It gives only the POSIX guarantees: contents are durable after an fsync of the file, and names after an fsync of the
+directory. Any subset of later changes may survive. A name may refer to any file that it has had since the fsync, and
+contents may be old, new or torn.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A file layer in memory that records every operation, and what may be left of it after a power cut."""
+"""An in-memory filesystem that records operations and derives the possible states after a power failure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A few replicas, an ordered network between them and disks, all under the test's hand."""
+"""A test cluster of CIB replicas, with an ordered network and disks that the test controls."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Access lists: who may read and change what."""
+"""ACLs restrict reads and writes of the CIB."""
 
 from __future__ import annotations
 
@@ -85,16 +85,16 @@ def section(xml: str, op: str = "modify", *, allow_create: bool = True) -> Reque
 
 
 @pytest.mark.parametrize("user", ["", "root", "hacluster"])
-def test_no_list_holds_for_root_and_the_cluster_itself(user: str) -> None:
+def test_root_and_the_cluster_bypass_acls(user: str) -> None:
     assert access_for(document(), Subject(user)) is None
 
 
-def test_no_list_holds_unless_the_option_enables_them() -> None:
+def test_acls_apply_only_when_enabled() -> None:
     cib = Document.from_bytes(CIB.replace('value="true"', 'value="false"').encode())
     assert access_for(cib, Subject("operator")) is None
 
 
-def test_around_what_may_be_read_stand_only_names_and_ids() -> None:
+def test_ancestors_of_readable_elements_show_only_tags_and_ids() -> None:
     pair = '<nvpair id="db-role" name="target-role" value="Started"/>'
     inside = f'<primitive id="db"><meta_attributes id="db-meta">{pair}</meta_attributes></primitive>'
     expected = f"<cib><configuration><resources>{inside}</resources></configuration></cib>"
@@ -102,14 +102,14 @@ def test_around_what_may_be_read_stand_only_names_and_ids() -> None:
     assert readable("somebody", "users", "interns") == expected
 
 
-def test_what_is_denied_inside_of_what_may_be_read_is_left_out() -> None:
+def test_denied_descendants_are_hidden() -> None:
     text = readable("builder")
     assert 'admin_epoch="0"' in text
     assert '<primitive id="db" class="lsb" type="db"/>' in text
     assert "db-meta" not in text.partition("<acls>")[0]
 
 
-def test_who_is_in_no_list_may_read_nothing_and_change_nothing() -> None:
+def test_user_without_an_acl_has_no_access() -> None:
     with pytest.raises(AccessDeniedError, match="do not allow user stranger to read"):
         readable("stranger")
     # An id that is not there is refused in the same way as one that is.
@@ -181,12 +181,12 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("user", "request_"), ALLOWED)
-def test_what_a_permission_to_write_covers_is_carried_out(user: str, request_: Request) -> None:
+def test_permitted_writes_succeed(user: str, request_: Request) -> None:
     assert change(user, request_).version > document().version
 
 
 @pytest.mark.parametrize(("user", "request_", "deed"), REFUSED)
-def test_all_else_is_refused_and_changes_nothing(user: str, request_: Request, deed: str) -> None:
+def test_other_writes_are_rejected_and_change_nothing(user: str, request_: Request, deed: str) -> None:
     cib = document()
     with pytest.raises(AccessDeniedError) as caught:
         apply_requests(cib, [request_], subject=Subject(user))
@@ -194,7 +194,7 @@ def test_all_else_is_refused_and_changes_nothing(user: str, request_: Request, d
     assert cib.to_bytes() == document().to_bytes()
 
 
-def test_the_order_of_resources_is_changed_by_those_who_may_write_them() -> None:
+def test_reordering_resources_requires_write_access() -> None:
     web = '<primitive id="web" class="lsb" type="web"/>'
     turned = readable("builder").replace(web, "").replace("<resources>", f"<resources>{web}")
     changed = change("builder", Request("replace", xml=turned.encode()))
@@ -218,7 +218,7 @@ def test_the_order_of_resources_is_changed_by_those_who_may_write_them() -> None
         change("operator", Request("replace", xpath="//primitive[@id='db']", xml=database.encode()))
 
 
-def test_one_refused_request_of_several_takes_all_back() -> None:
+def test_one_rejected_request_rolls_back_the_write() -> None:
     cib = document()
     allowed, refused = section('<nvpair id="db-role" value="Stopped"/>'), Request("bump")
     with pytest.raises(AccessDeniedError):
@@ -226,7 +226,7 @@ def test_one_refused_request_of_several_takes_all_back() -> None:
     assert cib.to_bytes() == document().to_bytes()
 
 
-def test_a_new_element_has_its_rights_for_the_requests_after_it() -> None:
+def test_permissions_on_a_new_element_apply_to_later_requests() -> None:
     cib = document()
     new = '<primitive id="web"><meta_attributes id="m"><nvpair id="n" name="target-role" value="x"/></meta_attributes>'
     requests = [section(f"{new}</primitive>"), section('<nvpair id="n" value="Stopped"/>')]
@@ -234,14 +234,14 @@ def test_a_new_element_has_its_rights_for_the_requests_after_it() -> None:
     assert b'<nvpair id="n" name="target-role" value="Stopped"/>' in cib.to_bytes()
 
 
-def test_a_query_among_changes_tells_only_what_may_be_read() -> None:
+def test_query_within_a_write_returns_only_readable_data() -> None:
     query = Request("query", xpath="//primitive[@id='web']")
     with pytest.raises(NotFoundError):
         apply_requests(document(), [query], subject=Subject("blind"))
     assert apply_requests(document(), [query], subject=Subject("operator")).results[0].startswith(b"<primitive")
 
 
-def test_cleaning_up_needs_the_right_to_write_what_the_status_says() -> None:
+def test_cleanup_requires_write_access_to_the_status() -> None:
     assert may_change_status(document(), Subject("chief"), "n1", "web")
     assert may_change_status(document(), Subject(""), "n1", "web")
     assert not may_change_status(document(), Subject("operator"), "n1", "web")
@@ -249,11 +249,11 @@ def test_cleaning_up_needs_the_right_to_write_what_the_status_says() -> None:
 
 
 @pytest.mark.parametrize("subject", [Subject("anna"), Subject("anna", ("haclient", "domain users"))])
-def test_a_subject_travels_as_text(subject: Subject) -> None:
+def test_subject_round_trips_as_text(subject: Subject) -> None:
     assert Subject.of(str(subject)) == subject
 
 
-def test_an_expression_that_is_none_is_ignored() -> None:
+def test_invalid_xpath_is_ignored() -> None:
     broken = CIB.replace('xpath="/cib"/>\n        <acl_permission id="p8"', 'xpath="//["/>\n <acl_permission id="p8"')
     with pytest.raises(AccessDeniedError):
         apply_requests(Document.from_bytes(broken.encode()), [Request("bump")], subject=Subject("chief"))
@@ -316,7 +316,7 @@ DENIED = """
 """
 
 
-def test_a_denied_resource_is_nowhere_to_be_seen() -> None:
+def test_denied_resource_is_hidden_everywhere() -> None:
     cib = Document.from_bytes(DENIED.encode())
     access = access_for(cib, Subject("ann"))
     assert access is not None
@@ -330,7 +330,7 @@ def test_a_denied_resource_is_nowhere_to_be_seen() -> None:
     assert validate(seen) == (), "what is left is a valid configuration"
 
 
-def test_what_is_denied_in_the_status_alone_says_nothing_of_the_configuration() -> None:
+def test_denying_status_does_not_hide_configuration() -> None:
     text = DENIED.replace("//primitive[@id='dark' or @id='copy']", "//lrm_resource[@id='dark']")
     cib = Document.from_bytes(text.encode())
     access = access_for(cib, Subject("ann"))
@@ -341,7 +341,7 @@ def test_what_is_denied_in_the_status_alone_says_nothing_of_the_configuration() 
 
 
 @pytest.mark.parametrize("name", ["dark", "absent"])
-def test_what_is_denied_can_be_neither_named_nor_cleaned_up(name: str) -> None:
+def test_denied_resource_cannot_be_referenced_or_cleaned_up(name: str) -> None:
     cib = Document.from_bytes(DENIED.encode())
     new = f'<rsc_location id="new" rsc="{name}" node="n1" score="1"/>'
     with pytest.raises(SchemaError) as caught:
@@ -352,7 +352,7 @@ def test_what_is_denied_can_be_neither_named_nor_cleaned_up(name: str) -> None:
     assert may_change_status(cib, Subject("ann"), "n1", "web")
 
 
-def test_what_a_user_can_not_see_stays_when_he_changes_what_is_around_it() -> None:
+def test_hidden_elements_survive_changes_to_their_parent() -> None:
     cib = Document.from_bytes(DENIED.encode())
     access = access_for(cib, Subject("ann"))
     assert access is not None
@@ -375,7 +375,7 @@ def test_what_a_user_can_not_see_stays_when_he_changes_what_is_around_it() -> No
         assert validate(cib) == ()
 
 
-def test_what_a_user_can_not_see_comes_along_to_another_place() -> None:
+def test_hidden_elements_move_with_their_parent() -> None:
     """The builder puts a resource in which something is denied into a new group, as `crm configure group` does."""
     cib = document()
     group = '<group id="g"><primitive id="db" class="lsb" type="db"/></group>'
@@ -407,7 +407,7 @@ def with_option(xpath: str) -> Document:
     )
 
 
-def test_who_may_write_one_option_may_write_no_other() -> None:
+def test_write_access_to_one_option_does_not_cover_others() -> None:
     cib = with_option("//nvpair[@name='maintenance-mode']")
     on = Request("modify", "crm_config", xml=b'<nvpair id="mode" value="true"/>')
     apply_requests(cib, [on], subject=Subject("operator"))
@@ -425,7 +425,7 @@ def test_who_may_write_one_option_may_write_no_other() -> None:
         ("//nvpair[../nvpair/@value='free']", "resources", '<nvpair id="db-role" value="free"/>'),
     ],
 )  # fmt: skip
-def test_nobody_gives_himself_more_rights_who_may_not_write_the_lists(allowed: str, section_: str, xml: str) -> None:
+def test_users_cannot_escalate_their_permissions(allowed: str, section_: str, xml: str) -> None:
     cib = with_option(allowed)
     before = cib.to_bytes()
     with pytest.raises(AccessDeniedError, match="widen their own permissions"):
@@ -436,7 +436,7 @@ def test_nobody_gives_himself_more_rights_who_may_not_write_the_lists(allowed: s
 
 
 @pytest.mark.parametrize("letter", ["h", "x"])
-def test_a_denied_value_can_not_be_guessed(letter: str) -> None:
+def test_denied_value_cannot_be_guessed(letter: str) -> None:
     text = CIB.replace('name="priority" value="1"', 'name="fake" value="hidden"')
     cib = Document.from_bytes(text.replace('reference="db-meta"', "xpath=\"//nvpair[@name='fake']\"").encode())
     guess = Request("delete", xpath=f"//nvpair[@name='fake' and starts-with(@value,'{letter}')]")
@@ -445,7 +445,7 @@ def test_a_denied_value_can_not_be_guessed(letter: str) -> None:
     assert cib.to_bytes() == before
 
 
-def test_an_error_names_nothing_that_may_not_be_read() -> None:
+def test_errors_reveal_no_hidden_names() -> None:
     cib = Document.from_bytes(DENIED.encode())
     twice = Request("create", "resources", xml=b'<group id="dark"><primitive id="p" class="lsb" type="x"/></group>')
     wrong = Request("create", "resources", xml=b'<primitive id="p" class="lsb" type="x" colour="red"/>')

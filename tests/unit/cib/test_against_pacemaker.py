@@ -1,6 +1,6 @@
-"""Our grammar beside Pacemaker's: on real documents, and on ones with a random mistake.
+"""Compares schema validation with Pacemaker's, on real and randomly corrupted CIBs.
 
-Skipped where the data or the grammars of an installed Pacemaker are missing.
+Skipped if the test data or Pacemaker's schemas are missing.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ def mutants(count: int, seed: int) -> Iterator[Mutant]:
 
 
 @pytest.mark.skipif(not GRAMMARS.is_dir(), reason="Pacemaker's grammars are not installed")
-def test_documents_with_a_mistake_are_judged_as_pacemaker_does() -> None:
+def test_corrupted_documents_get_the_same_verdict_as_in_pacemaker() -> None:
     judged = {True: 0, False: 0}
     for mutant in mutants(600, seed=4):
         theirs = verdict_of_pacemaker(mutant.document)

@@ -1,4 +1,4 @@
-"""The catalogue tells what the code does: each setting that is read is in it, and the defaults are those in force."""
+"""The option catalogue lists every setting that the code reads, with its actual default."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ NOT_SET_BY_PEOPLE = {"container", "external-ip", "internal"}
 LOST = Document.from_bytes(mixed(3, 20, "lost").replace('value="1000"', 'value="0"').encode())
 
 
-def test_every_meta_attribute_that_a_decision_reads_is_described() -> None:
+def test_every_meta_attribute_that_the_scheduler_reads_is_described() -> None:
     texts = [path.read_text() for path in SOURCES.rglob("*.py")]
     read = {name for text in texts for name in re.findall(r'\bmeta\.get\("([^"]+)"', text)}
     assert "migration-threshold" in read

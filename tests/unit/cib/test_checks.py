@@ -1,4 +1,4 @@
-"""What a valid configuration may still get wrong, and what a person is told about it."""
+"""Semantic checks report mistakes in configurations that conform to the schema."""
 
 import pytest
 
@@ -28,11 +28,11 @@ def first(reports: tuple[Report, ...]) -> str:
     return f"{reports[0].severity}: {reports[0].sentence()}"
 
 
-def test_a_cluster_without_fencing_devices_is_told_that_nothing_will_start() -> None:
+def test_missing_fence_devices_are_reported() -> None:
     assert first(check(cib(resources=A))).startswith("error: no resource will be started: fencing is enabled")
 
 
-def test_a_fencing_device_or_the_option_satisfies() -> None:
+def test_fence_device_or_disabled_fencing_passes_the_check() -> None:
     device = '<primitive id="f" class="stonith" type="fence_dummy"/>'
     assert check(cib(resources=A + device)) == ()
     assert check(cib(resources=A, config=NO_FENCING)) == ()
@@ -61,7 +61,7 @@ def test_a_fencing_device_or_the_option_satisfies() -> None:
         ),
     ],
 )
-def test_a_wrong_option_is_told(name: str, value: str, message: str) -> None:
+def test_invalid_option_is_reported(name: str, value: str, message: str) -> None:
     assert message in first(check(cib(config=option(name, value))))
 
 
@@ -82,7 +82,7 @@ def test_a_wrong_option_is_told(name: str, value: str, message: str) -> None:
         ('<op id="s" name="stop" interval="0" on-fail="restart"/>', "on-fail=restart is not allowed for a stop"),
     ],
 )
-def test_a_wrong_operation_is_told(text: str, message: str) -> None:
+def test_invalid_operation_is_reported(text: str, message: str) -> None:
     assert message in first(check(cib(resources=operations(text), config=NO_FENCING)))
 
 
@@ -95,7 +95,7 @@ def test_a_wrong_operation_is_told(text: str, message: str) -> None:
         ("failure-timeout", "later", "expected a duration"),
     ],
 )
-def test_a_wrong_meta_attribute_is_told(name: str, value: str, message: str) -> None:
+def test_invalid_meta_attribute_is_reported(name: str, value: str, message: str) -> None:
     assert message in first(check(cib(resources=meta(name, value), config=NO_FENCING)))
 
 
@@ -116,23 +116,23 @@ def test_a_wrong_meta_attribute_is_told(name: str, value: str, message: str) -> 
         ),
     ],
 )
-def test_a_wrong_constraint_is_told(constraint: str, message: str) -> None:
+def test_invalid_constraint_is_reported(constraint: str, message: str) -> None:
     nodes = '<node id="1" uname="n1"/>'
     assert message in first(check(cib(resources=A, constraints=constraint, config=NO_FENCING, nodes=nodes)))
 
 
-def test_two_nodes_of_one_name_are_told() -> None:
+def test_duplicate_node_names_are_reported() -> None:
     nodes = '<node id="1" uname="n1"/><node id="2" uname="n1"/>'
     assert "another node is also named 'n1'" in first(check(cib(config=NO_FENCING, nodes=nodes)))
 
 
-def test_a_level_without_its_device_is_told() -> None:
+def test_fencing_level_with_a_missing_device_is_reported() -> None:
     level = '<fencing-level id="f" target="n1" index="1" devices="ipmi"/>'
     more = f"<fencing-topology>{level}</fencing-topology>"
     assert "there is no fencing device 'ipmi'" in first(check(cib(config=NO_FENCING, more=more)))
 
 
-def test_an_option_that_a_tool_keeps_in_a_set_of_its_own_is_none_of_ours() -> None:
+def test_options_in_the_property_set_of_another_tool_are_ignored() -> None:
     own = (
         '<cluster_property_set id="SAPHanaSR"><nvpair id="h" name="hana_glob_mts" value="true"/></cluster_property_set>'
     )
@@ -140,7 +140,7 @@ def test_an_option_that_a_tool_keeps_in_a_set_of_its_own_is_none_of_ours() -> No
 
 
 @pytest.mark.parametrize("name", ["hostName_vm-1", "azure-events-az_globalPullState"])
-def test_what_azures_agents_keep_among_the_options_is_no_slip(name: str) -> None:
+def test_properties_of_azure_agents_are_not_reported_as_typos(name: str) -> None:
     pair = f'<nvpair id="a" name="{name}" value="n1"/></cluster_property_set>'
     config = NO_FENCING.replace("</cluster_property_set>", pair)
     assert check(cib(config=config)) == ()
@@ -189,7 +189,7 @@ PAIR = f'<primitive id="a" {DUMMY}/><primitive id="b" {DUMMY}/>'
         ),
     ],
 )
-def test_a_constraint_that_cannot_do_what_it_says_is_told(constraints: str, message: str) -> None:
+def test_ineffective_constraint_is_reported(constraints: str, message: str) -> None:
     assert message in first(check(cib(resources=PAIR, constraints=constraints, config=NO_FENCING)))
 
 
@@ -201,11 +201,11 @@ def test_a_constraint_that_cannot_do_what_it_says_is_told(constraints: str, mess
         '<rsc_order id="o1" first="a" then="b"/><rsc_order id="o2" first="a" then="b"/>',
     ],
 )
-def test_orders_that_do_not_wait_in_a_circle_are_no_loop(constraints: str) -> None:
+def test_acyclic_orderings_are_not_reported_as_a_loop(constraints: str) -> None:
     assert check(cib(resources=PAIR, constraints=constraints, config=NO_FENCING)) == ()
 
 
-def test_a_promotable_clone_of_a_unit_that_cannot_be_promoted_is_told() -> None:
+def test_promotable_clone_of_a_systemd_unit_is_reported() -> None:
     clone = (
         '<clone id="c"><meta_attributes id="m"><nvpair id="n" name="promotable" value="true"/></meta_attributes>'
         '<primitive id="u" class="systemd" type="chronyd"/></clone>'
@@ -215,7 +215,7 @@ def test_a_promotable_clone_of_a_unit_that_cannot_be_promoted_is_told() -> None:
     assert "clone 'c': Resource u:0 is of type systemd and therefore cannot be used as a promotable clone" in found
 
 
-def test_a_tag_that_names_nothing_is_told() -> None:
+def test_dangling_tag_reference_is_reported() -> None:
     tags = '<tags><tag id="t"><obj_ref id="a"/><obj_ref id="gone"/></tag></tags>'
     reports = check(cib(resources=A, config=NO_FENCING, more=tags))
     assert [report.sentence() for report in reports] == [

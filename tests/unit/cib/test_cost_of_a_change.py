@@ -1,4 +1,4 @@
-"""A small change of the configuration costs little more in a large one. Counted in lines of Python, on any machine."""
+"""The cost of a small change, in executed Python lines, barely depends on the size of the CIB."""
 
 import sys
 from types import FrameType

@@ -1,4 +1,4 @@
-"""Dates, durations and periods in the forms of ISO 8601; the results are those of Pacemaker's `iso8601`."""
+"""ISO 8601 dates, durations and periods give the same results as Pacemaker's `iso8601`."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ NOW = parse_instant("2026-03-02 12:00Z")
         ("epoch", "1970-01-01 00:00:00Z"),
     ],
 )
-def test_a_date_may_be_written_in_many_forms(text: str, calendar: str) -> None:
+def test_date_formats_are_parsed(text: str, calendar: str) -> None:
     assert format_instant(parse_instant(text, UTC, NOW)) == calendar
 
 
@@ -51,12 +51,12 @@ def test_a_date_may_be_written_in_many_forms(text: str, calendar: str) -> None:
      "2020-01-01 junk", "2020-01-01 24:00:01", "2020-01-01 10:00:60", "2020-01-01 10:00 +25:00",
      "20191001T000010 -00:61"],
 )  # fmt: skip
-def test_what_the_calendar_or_the_clock_does_not_have_is_refused(text: str) -> None:
+def test_impossible_dates_and_times_are_rejected(text: str) -> None:
     with pytest.raises(ValueFormatError):
         parse_instant(text, UTC, NOW)
 
 
-def test_a_date_without_a_time_begins_in_utc_and_a_time_without_an_offset_where_the_machine_is() -> None:
+def test_bare_date_is_utc_and_time_without_offset_is_local() -> None:
     zone = local_zone("Europe/Berlin")
     assert format_instant(parse_instant("2020-01-01", zone)) == "2020-01-01 00:00:00Z"
     assert format_instant(parse_instant("2020-01-01 00:00", zone)) == "2019-12-31 23:00:00Z"
@@ -73,7 +73,7 @@ def test_a_date_without_a_time_begins_in_utc_and_a_time_without_an_offset_where_
         (SECONDS, "63366364800"),
     ],
 )
-def test_an_instant_is_shown_in_each_form(form: str, text: str) -> None:
+def test_instant_is_printed_in_each_format(form: str, text: str) -> None:
     assert format_instant(parse_instant("2009-01-01"), fixed_zone(-3600), form) == text
 
 
@@ -90,11 +90,11 @@ def test_an_instant_is_shown_in_each_form(form: str, text: str) -> None:
         ("2020-02-27", "P1W2DT24H", "2020-03-08"),
     ],
 )
-def test_a_duration_leads_to_another_date(start: str, duration: str, end: str) -> None:
+def test_duration_is_added_to_a_date(start: str, duration: str, end: str) -> None:
     assert format_instant(add_duration(parse_instant(start), parse_duration(duration))) == f"{end} 00:00:00Z"
 
 
-def test_hours_pass_while_clocks_are_changed_but_a_day_later_they_show_the_same() -> None:
+def test_adding_hours_and_days_across_daylight_saving_changes() -> None:
     zone = local_zone("Europe/Berlin")
     evening = parse_instant("2026-03-28 20:00", zone)
     assert add_duration(evening, Duration(hours=24), zone) == evening + 86_400
@@ -111,12 +111,12 @@ def test_hours_pass_while_clocks_are_changed_but_a_day_later_they_show_the_same(
         ("P1M2M1D1D", " 2 months  2 days "),
     ],
 )
-def test_durations_are_read_and_shown(text: str, shown: str) -> None:
+def test_durations_are_parsed_and_formatted(text: str, shown: str) -> None:
     assert duration_text(parse_duration(text)) == shown
 
 
 @pytest.mark.parametrize("text", ["", "1D", "P", "PT", "P0D", "P1", "P1YM", "P1.5D", "P1Z", "P99999999999D"])
-def test_what_is_no_duration_is_refused(text: str) -> None:
+def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(ValueFormatError):
         parse_duration(text)
 

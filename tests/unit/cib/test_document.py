@@ -1,4 +1,4 @@
-"""Reading, finding, changing and taking back, and what that costs in a large document."""
+"""Parsing, searching, patching and rolling back a CIB document, and their cost in a large CIB."""
 
 import pytest
 
@@ -30,7 +30,7 @@ VERSIONED = b'<cib admin_epoch="0" epoch="3" num_updates="1"><configuration/><st
         (b"\x00\x01\x02", "the file:"),
     ],
 )
-def test_bad_input_is_refused_with_its_place(data: bytes, message: str) -> None:
+def test_invalid_input_is_rejected_with_its_position(data: bytes, message: str) -> None:
     with pytest.raises(ParseError, match=message):
         Document.from_bytes(data, "the file")
 
@@ -61,7 +61,7 @@ def test_the_digest_is_the_one_that_cibadmin_prints(data: bytes, digest: str) ->
     assert Document.from_bytes(data).digest() == digest
 
 
-def test_who_wrote_when_does_not_count_for_the_digest() -> None:
+def test_digest_ignores_author_and_timestamp() -> None:
     document = Document.from_bytes(VERSIONED)
     before = document.digest()
     document.set_attribute(document.root, "cib-last-written", "today")
@@ -89,7 +89,7 @@ def test_a_patch_for_another_version_is_refused() -> None:
     assert old.to_compact_bytes() == new.to_compact_bytes()
 
 
-def test_a_patch_that_leads_elsewhere_than_it_says_changes_nothing() -> None:
+def test_patch_with_a_mismatched_result_changes_nothing() -> None:
     old = Document.from_bytes(VERSIONED)
     new = Document.from_bytes(VERSIONED.replace(b'"3"', b'"4"').replace(b"<configuration/>", b"<configuration a='b'/>"))
     patch = Patch.from_xml(diff(old, new).to_xml().replace(b'value="b"', b'value="c"').replace(b'a="b"', b'a="c"'))
@@ -133,7 +133,7 @@ def large(resources: int) -> Document:
     return Document.from_bytes(f'<cib epoch="1"><configuration/><status>{states}</status></cib>'.encode())
 
 
-def test_a_status_update_looks_at_nothing_but_what_it_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_update_visits_only_changed_elements(monkeypatch: pytest.MonkeyPatch) -> None:
     """Once each list of children was indexed, no list is gone through again, at the DC, a member or a reader."""
     document, replica = large(2000), large(2000)
     resource = HistoryResource("r1000", "ocf", "heartbeat", "Dummy")

@@ -1,4 +1,4 @@
-"""Which primitives are fencing devices, found without reading all the others."""
+"""Fence devices are found without parsing the other primitives."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.tree.xml import Element
 
 
-def test_devices_are_primitives_of_class_stonith_whether_by_themselves_or_by_a_template(
+def test_stonith_primitives_are_found_directly_and_through_templates(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     others = "".join(f'<primitive id="r{number}" class="lsb" type="x"/>' for number in range(50))

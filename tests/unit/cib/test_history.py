@@ -1,4 +1,4 @@
-"""Which history wins when nodes meet, and what is kept of the others."""
+"""Selection of the winning CIB when nodes rejoin, and detection of diverged copies."""
 
 import pytest
 
@@ -39,37 +39,37 @@ def point(*digests: str, view: int = 1, admin: int = 0, forced: int = 0) -> Hist
     ],
     ids=["longer", "later stamp", "confirmed against forced", "forced on top", "by digest"],
 )
-def test_who_wins_does_not_depend_on_the_order(winner: HistoryPoint, loser: HistoryPoint) -> None:
+def test_winner_is_independent_of_order(winner: HistoryPoint, loser: HistoryPoint) -> None:
     assert choose([winner, loser]) == 0
     assert choose([loser, winner]) == 1
 
 
-def test_admin_epoch_is_the_operators_word_at_a_cold_start_only() -> None:
+def test_admin_epoch_takes_precedence_only_at_a_cold_start() -> None:
     override, running = point("z", admin=1, view=2), point("a", "b", view=7)
     assert choose([running, override], cold_start=True) == 1
     assert choose([running, override]) == 0
 
 
-def test_the_first_of_equals_stays() -> None:
+def test_first_candidate_wins_a_tie() -> None:
     assert choose([point("a"), point("a"), point("a")]) == 0
 
 
-def test_a_part_of_the_past_is_no_divergence() -> None:
+def test_ancestor_version_has_not_diverged() -> None:
     assert relation(point("a"), point("a", "b")) is Relation.BEHIND
     assert relation(point("a", "b"), point("a")) is Relation.AHEAD
     assert relation(point("a", "b"), point("a", "b", view=9)) is Relation.SAME
 
 
-def test_other_content_at_the_same_version_is_a_divergence() -> None:
+def test_different_content_at_the_same_version_has_diverged() -> None:
     assert relation(point("a", "b"), point("a", "c")) is Relation.PARTED
     assert relation(point("a", "b"), point("a", "c", "d", view=9)) is Relation.PARTED
 
 
-def test_a_new_node_has_nothing_to_lose() -> None:
+def test_new_node_has_not_diverged() -> None:
     assert relation(start(CibVersion(0, 0, 0), "empty"), point("a", "b")) is Relation.BEHIND
 
 
-def test_a_history_remembers_a_limited_number_of_versions() -> None:
+def test_history_length_is_bounded() -> None:
     long = point(*[f"d{number}" for number in range(RECENT_MAX + 10)])
     assert len(long.recent) == RECENT_MAX
     assert relation(point("d0"), long) is Relation.PARTED

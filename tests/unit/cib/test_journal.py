@@ -1,4 +1,4 @@
-"""The journal beside cib.xml: what a change costs the disk, and what happens where there is no room."""
+"""Preallocation of the CIB journal, and its behaviour on a full disk."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class FullFiles(Files):
         return super()._create(name)
 
 
-def test_a_change_goes_into_a_file_that_is_long_enough_already(tmp_path: Path) -> None:
+def test_change_is_written_to_preallocated_space(tmp_path: Path) -> None:
     """The disk would have to note a new length as well, which takes it as long again."""
     files = FullFiles(tmp_path)
     store = Store.open(tmp_path, nothing_wrong, files)
@@ -44,7 +44,7 @@ def test_a_change_goes_into_a_file_that_is_long_enough_already(tmp_path: Path) -
     assert Store.open(tmp_path, nothing_wrong).point == writer.point
 
 
-def test_a_longer_journal_than_there_is_room_for_grows(tmp_path: Path) -> None:
+def test_journal_grows_beyond_its_preallocation(tmp_path: Path) -> None:
     store = Store.open(tmp_path, nothing_wrong)
     writer = Writer(store)
     store.perform(writer.change("a"))
@@ -53,7 +53,7 @@ def test_a_longer_journal_than_there_is_room_for_grows(tmp_path: Path) -> None:
     assert Store.open(tmp_path, nothing_wrong).point == writer.point
 
 
-def test_what_the_journal_of_a_full_disk_still_took_is_safe_and_more_is_refused(tmp_path: Path) -> None:
+def test_full_disk_keeps_journalled_changes_and_rejects_new_ones(tmp_path: Path) -> None:
     files = FullFiles(tmp_path)
     store = Store.open(tmp_path, nothing_wrong, files)
     writer = Writer(store)

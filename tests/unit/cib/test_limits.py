@@ -1,4 +1,4 @@
-"""What a CIB may be at most, and that what is beyond it is refused before it costs anything."""
+"""Input that exceeds the CIB's size or depth limits is rejected early."""
 
 import pytest
 
@@ -42,7 +42,7 @@ def test_limits_can_be_set_in_the_environment(text: str, mib: int) -> None:
     assert (found.configuration, found.document) == (mib * size_limits.MIB, 1000 * size_limits.MIB)
 
 
-def test_a_frame_that_could_hold_no_document_is_refused_by_its_announced_length() -> None:
+def test_oversized_frame_is_rejected_by_its_length_header() -> None:
     announced = (size_limits.FRAME_BYTES_MAX + 1).to_bytes(4, "big")
     with pytest.raises(FrameTooLarge):
         FrameReader().feed(announced)
@@ -56,7 +56,7 @@ def test_every_document_fits_into_a_message_and_every_message_into_a_frame() -> 
 
 @pytest.mark.parametrize("place", ['<cib x="&a6;"/>', "<cib>&a6;</cib>"])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
-def test_entities_that_multiply_are_refused_at_once(place: str, encoding: str) -> None:
+def test_entity_expansion_bomb_is_rejected(place: str, encoding: str) -> None:
     """A million times ten characters, from 300 bytes."""
     steps = "".join(f'<!ENTITY a{number} "{f"&a{number - 1};" * 10}">' for number in range(1, 7))
     text = f'<?xml version="1.0" encoding="{encoding}"?><!DOCTYPE cib [<!ENTITY a0 "aaaaaaaaaa">{steps}]>{place}'

@@ -1,4 +1,4 @@
-"""What a node leaves alone, read from the configuration by itself."""
+"""Unmanaged resources are identified from the configuration alone."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def pair(name, value):
         ("a", "target-role", "Stopped", ""),
     ],
 )
-def test_what_is_not_managed(where, name, value, expected):
+def test_unmanaged_resources_are_identified(where, name, value, expected):
     parts = dict.fromkeys(("options", "node", "a", "g", "defaults"), "")
     document = Document.from_bytes(CIB.format(**{**parts, where: pair(name, value)}).encode())
     assert unmanaged(document, "n1") == set(expected)

@@ -1,4 +1,4 @@
-"""What travels between replicas is the same after it travelled."""
+"""Replica messages and version histories survive serialisation."""
 
 import msgspec
 import pytest
@@ -52,12 +52,12 @@ SETTLED = Settled(ID, 7, VERSION, configuration=True, results=(b"<x/>",))
         NotKept(Stamp(5, 1), NEWEST, "No space left on device"),
     ],
 )
-def test_a_message_is_the_same_after_it_travelled(message: ReplicaMessage) -> None:
+def test_message_round_trip(message: ReplicaMessage) -> None:
     data = msgspec.msgpack.encode(message)
     assert msgspec.msgpack.decode(data, type=ReplicaMessage) == message
 
 
-def test_a_history_is_the_same_after_it_was_written() -> None:
+def test_history_round_trip() -> None:
     assert decode(encode(POINT)) == POINT
     assert POINT.predecessor == "aa"
 

@@ -1,4 +1,4 @@
-"""What earlier documents have of values that are in files now."""
+"""Values that were moved to secret files are removed from earlier CIB versions."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from cib.disk.secret_redaction import redact_secrets, secret_pairs
 PAIR = (b"a-pw", b"passwd")
 
 
-def test_only_pairs_whose_whole_value_is_the_mark_are_found() -> None:
+def test_only_values_equal_to_the_secret_marker_are_found() -> None:
     document = (
         b'<cib remark="lrm://"><nvpair id="a-pw" name="passwd" value="lrm://"/><nvpair value="lrm://" name="b" id="b"/>'
         b'<nvpair id="c" name="lrm://" value="d"/><nvpair id="d" name="d" value="see lrm://"/></cib>'
@@ -30,7 +30,7 @@ def test_only_pairs_whose_whole_value_is_the_mark_are_found() -> None:
         (b'<rsc_ticket id="a-pw" value="x"/>', b'<rsc_ticket id="a-pw" value="x"/>'),
     ],
 )
-def test_nothing_but_the_value_of_the_pair_is_changed(before: bytes, after: bytes) -> None:
+def test_only_the_nvpair_value_changes(before: bytes, after: bytes) -> None:
     other = b'<a id="x" value="y"/>'
     for data, cleaned in ((before, after), (other + before + other + before, other + after + other + after)):
         assert redact_secrets(b"<cib>" + data + b"</cib>", frozenset({PAIR})) == b"<cib>" + cleaned + b"</cib>"

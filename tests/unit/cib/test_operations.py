@@ -1,4 +1,4 @@
-"""What each operation does to a document, and how versions count."""
+"""The effect of each CIB operation on the document and its version."""
 
 import re
 
@@ -48,39 +48,39 @@ def found(target: Document, xpath: str) -> bytes:
     return query(target, Request("query", xpath=xpath))
 
 
-def test_a_configuration_change_counts_the_epoch_and_clears_num_updates() -> None:
+def test_configuration_change_increments_epoch_and_resets_num_updates() -> None:
     cib = document()
     apply(cib, Request("create", section="resources", xml=b'<primitive id="c" class="lsb" type="x"/>'))
     assert cib.version == CibVersion(0, 6, 0)
 
 
-def test_a_status_change_counts_num_updates() -> None:
+def test_status_change_increments_num_updates() -> None:
     cib = document()
     apply(cib, Request("modify", section="status", xml=b'<node_state id="n1" crmd="online"/>'))
     assert cib.version == CibVersion(0, 5, 3)
 
 
-def test_a_change_of_the_outer_attributes_is_no_configuration_change() -> None:
+def test_root_attribute_change_is_not_a_configuration_change() -> None:
     cib = document()
     apply(cib, Request("modify", xml=b'<cib have-quorum="1"/>'))
     assert cib.version == CibVersion(0, 5, 3)
 
 
 @pytest.mark.parametrize("xml", [b'<cib validate-with="pacemaker-3.9"/>', b'<cib remote-tls-port="9898"/>'])
-def test_what_the_outer_element_says_of_the_configuration_belongs_to_it(xml: bytes) -> None:
+def test_root_attributes_about_the_configuration_count_as_configuration(xml: bytes) -> None:
     """As status it would be on no disk, and be gone after a restart."""
     cib = document()
     apply(cib, Request("modify", xml=xml))
     assert cib.version == CibVersion(0, 6, 0)
 
 
-def test_a_bump_counts_both() -> None:
+def test_bump_increments_both_counters() -> None:
     cib = document()
     apply(cib, Request("bump"))
     assert cib.version == CibVersion(0, 6, 3)
 
 
-def test_what_changes_nothing_makes_no_version() -> None:
+def test_no_op_keeps_the_version() -> None:
     cib = document()
     applied = apply_requests(cib, [Request("modify", section="nodes", xml=b'<node id="n1" uname="n1"/>')])
     assert applied.patch is None
@@ -98,13 +98,13 @@ def test_only_configuration_patches_carry_a_digest() -> None:
     assert configuration.patch.digest == cib.digest()
 
 
-def test_create_refuses_an_object_that_is_there() -> None:
+def test_create_rejects_an_existing_object() -> None:
     cib = document()
     with pytest.raises(ExistsError, match="<primitive id='a'> is already in section 'resources'"):
         apply_requests(cib, [Request("create", section="resources", xml=b'<primitive id="a"/>')])
 
 
-def test_all_requests_or_none_are_carried_out() -> None:
+def test_requests_are_atomic() -> None:
     cib = document()
     before = cib.to_compact_bytes()
     good = Request("create", section="resources", xml=b'<primitive id="c" class="lsb" type="x"/>')
@@ -115,7 +115,7 @@ def test_all_requests_or_none_are_carried_out() -> None:
     assert cib.to_compact_bytes() == before
 
 
-def test_modify_merges_attributes_and_appends_what_is_new() -> None:
+def test_modify_merges_attributes_and_appends_new_children() -> None:
     cib = document()
     xml = b"""<primitive id="b" description="second"><meta_attributes id="b-meta">
       <nvpair id="b-role" name="target-role" value="Stopped"/><nvpair id="b-prio" name="priority" value="1"/>
@@ -126,7 +126,7 @@ def test_modify_merges_attributes_and_appends_what_is_new() -> None:
     assert b'value="1"' in found(cib, "//nvpair[@id='b-prio']")
 
 
-def test_modify_with_allow_create_appends_what_is_not_there() -> None:
+def test_modify_with_allow_create_appends_a_missing_object() -> None:
     cib = document()
     apply(cib, Request("modify", section="status", xml=b'<node_state id="n2" uname="n2"/>', allow_create=True))
     assert found(cib, "/cib/status/node_state[@id='n2']") == b'<node_state id="n2" uname="n2"/>'
@@ -150,7 +150,7 @@ def test_a_score_update_adds_to_the_old_value(given: str, stored: str) -> None:
     assert f'value="{stored}"'.encode() in found(cib, "//nvpair[@id='status-n1-x']")
 
 
-def test_delete_of_what_is_not_there_is_success() -> None:
+def test_deleting_a_missing_object_succeeds() -> None:
     cib = document()
     apply(cib, Request("delete", section="resources", xml=b'<primitive id="zzz"/>'))
     assert cib.version == CibVersion(0, 5, 2)
@@ -177,14 +177,14 @@ def test_replace_keeps_the_place_of_the_object() -> None:
     assert found(cib, "//primitive[1]") == xml
 
 
-def test_replace_of_the_whole_document_counts_on_from_the_input() -> None:
+def test_full_replace_continues_from_the_input_version() -> None:
     cib = document()
     new = CIB.replace(b'epoch="5" num', b'epoch="20" num').replace(b'id="b" class', b'id="bb" class')
     apply(cib, Request("replace", xml=new))
     assert cib.version == CibVersion(0, 21, 0)
 
 
-def test_a_document_replaces_another_in_which_a_section_was_emptied_by_hand() -> None:
+def test_full_replace_works_with_a_manually_emptied_section() -> None:
     target = document()
     emptied = re.sub(
         rb"<resources>.*</resources>", b"<resources>\n    </resources>", target.to_bytes(), flags=re.DOTALL
@@ -216,7 +216,7 @@ def test_erase_empties_the_document() -> None:
         found(cib, "//primitive")
 
 
-def test_upgrade_goes_to_the_newest_grammar_and_there_it_changes_nothing() -> None:
+def test_upgrade_reaches_the_newest_schema_and_is_idempotent() -> None:
     text = CIB.replace(b'validate-with="none"', b'validate-with="pacemaker-3.0"')
     cib = Document.from_bytes(text)
     apply(cib, Request("upgrade"))
@@ -301,7 +301,7 @@ def test_modify_fills_an_optional_section_that_is_not_there() -> None:
     assert document.section("alerts") is None
 
 
-def test_a_section_replaced_by_its_like_is_no_new_configuration() -> None:
+def test_replacing_a_section_with_identical_content_is_not_a_change() -> None:
     document = Document.from_bytes(b'<cib epoch="1" num_updates="4"><configuration><nodes/></configuration></cib>')
     apply_requests(document, [Request("replace", "configuration", xml=b"<configuration><nodes/></configuration>")])
     assert document.version == (0, 1, 5)

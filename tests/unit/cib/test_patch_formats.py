@@ -1,4 +1,4 @@
-"""Patches that tools hand in: of the older format too, and applied by the CIB's own operation."""
+"""Applying patches supplied by tools, including the legacy format."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ def document(epoch: int = 1, nodes: str = '<node id="1" uname="a"/><node id="2" 
     return Document.from_bytes(f'<cib epoch="{epoch}" admin_epoch="0" num_updates="0">{inside}</cib>'.encode())
 
 
-def test_the_older_format_tells_what_goes_what_comes_and_what_changes() -> None:
+def test_legacy_patch_removes_adds_and_modifies() -> None:
     changed = document()
     apply_input(changed, OLDER, with_versions=True)
     assert changed.to_bytes() == document(2, '<node id="1" uname="b"/><node id="3" uname="c"/>').to_bytes()
 
 
-def test_a_patch_that_does_not_fit_changes_nothing() -> None:
+def test_inapplicable_patch_changes_nothing() -> None:
     elsewhere = document(nodes='<node id="9" uname="a"/>')
     before = elsewhere.to_bytes()
     with pytest.raises(PatchError, match="the path does not exist"):
@@ -49,7 +49,7 @@ def test_a_patch_that_does_not_fit_changes_nothing() -> None:
         apply_input(document(epoch=2), OLDER, with_versions=True)
 
 
-def test_the_cib_takes_a_patch_of_the_older_format() -> None:
+def test_cib_accepts_a_legacy_patch() -> None:
     changed = document()
     apply_requests(changed, [Request(op="patch", xml=OLDER)], validator=lambda _: ())
     assert changed.root.get("epoch") == "3", "it is a change of its own, so that it counts beyond the patch's target"

@@ -54,7 +54,7 @@ def test_a_patch_of_crm_diff_leads_to_the_same_document() -> None:
     assert document.to_compact_bytes() == Document.from_bytes(AFTER).to_compact_bytes()
 
 
-def test_ours_moves_as_few_elements_as_possible() -> None:
+def test_diff_moves_as_few_elements_as_possible() -> None:
     patch = diff(Document.from_bytes(BEFORE), Document.from_bytes(AFTER))
     kinds = [type(change) for change in patch.changes]
     assert kinds.count(Move) == 1
@@ -97,7 +97,7 @@ def test_a_bad_patch_is_refused_with_a_reason_and_changes_nothing(data: bytes, m
     assert document.to_compact_bytes() == before
 
 
-def test_deleting_what_is_gone_already_is_no_error() -> None:
+def test_deleting_a_missing_element_succeeds() -> None:
     document = Document.from_bytes(BEFORE)
     document.apply(Patch((Delete("/cib/configuration/resources/primitive[@id='z']"),)))
     assert document.version.num_updates == 2

@@ -1,4 +1,4 @@
-"""Constraints that never hold are told before somebody wonders why a resource does not run."""
+"""Constraints that can never be satisfied are reported."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def told(constraints: str, resources: str = TWO) -> list[str]:
         (together("x", "a", "b") + ban("a", "n1") + ban("b", "n2"), "'a' and 'b' must run together, but on every"),
     ],
 )
-def test_a_constraint_that_never_holds_is_told(constraints: str, expected: str) -> None:
+def test_unsatisfiable_constraint_is_reported(constraints: str, expected: str) -> None:
     (sentence,) = told(constraints)
     assert expected in sentence
 
@@ -47,10 +47,10 @@ def test_a_constraint_that_never_holds_is_told(constraints: str, expected: str) 
         together("x", "a", "b", "100") + ban("a", "n1") + ban("b", "n2"),
     ],
 )
-def test_what_can_hold_is_not_told(constraints: str) -> None:
+def test_satisfiable_constraint_is_not_reported(constraints: str) -> None:
     assert told(constraints) == []
 
 
-def test_a_resource_that_requires_fencing_needs_it_to_be_enabled() -> None:
+def test_requires_fencing_needs_fencing_enabled() -> None:
     (sentence,) = told("", meta("requires", "fencing"))
     assert "requires=fencing is treated as requires=quorum because fencing is disabled" in sentence

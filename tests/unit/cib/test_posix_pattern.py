@@ -1,4 +1,4 @@
-"""POSIX extended expressions: the answers of this machine's own regcomp and regexec, in linear time."""
+"""POSIX extended regular expressions match like the C library's regcomp and regexec, in linear time."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def ours(pattern: str, text: str) -> bool | str:
         return str(error)
 
 
-def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None:
+def test_random_syntax_is_rejected_as_by_the_c_library() -> None:
     chance = Random(12)
     refused = 0
     for _ in range(20_000):
@@ -104,7 +104,7 @@ def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None
         ("(|a)*b", "aab"),
     ],
 )
-def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
+def test_capture_groups_match_the_c_library(pattern: str, text: str) -> None:
     expected = real(pattern, text)
     assert isinstance(expected, tuple)
     found = PosixPattern(pattern).find(text)
@@ -129,7 +129,7 @@ def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
         ("(" * 5000, "nested more than 100 levels"),
     ],
 )
-def test_what_is_no_expression_is_refused_with_the_reason(text: str, reason: str) -> None:
+def test_invalid_pattern_is_rejected_with_a_reason(text: str, reason: str) -> None:
     with pytest.raises(PatternError, match=reason):
         PosixPattern(text)
 
@@ -153,7 +153,7 @@ def test_each_character_of_a_name_is_read_once(pattern: str) -> None:
     assert Counting.looked == 2001
 
 
-def test_what_is_remembered_of_many_names_is_bounded() -> None:
+def test_match_cache_is_bounded() -> None:
     chance = Random(13)
     pattern = PosixPattern("^([ab]{1,20}c?){1,15}$")
     for _ in range(300):
@@ -172,6 +172,6 @@ def test_what_is_remembered_of_many_names_is_bounded() -> None:
     ],
     ids=["loops", "loops in groups", "options", "digits"],
 )
-def test_repetitions_without_a_bound_on_their_cost_are_refused(text, cause):
+def test_excessive_repetition_is_rejected(text, cause):
     with pytest.raises(PatternError, match=cause):
         PosixPattern(text)

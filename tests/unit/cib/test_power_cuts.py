@@ -1,8 +1,8 @@
-"""The store on a disk that loses power: the last acknowledged version or a newer one is found, never a torn one, and
-no crash is taken for somebody's edit.
+"""After a power failure, the store recovers the last acknowledged CIB or a newer one.
 
-Short histories: a cut after every call of the system, with every part of what was not synced. Long ones: chance cuts
-the power, kills the process (what it wrote stays visible, safe or not), fills the disk and empties it again.
+It never loads a torn file or mistakes a crash for a manual edit. Short scenarios cut the power after every system
+call, with every subset of unsynced data. Long scenarios randomly cut the power, kill the process, and fill and free
+the disk.
 """
 
 from random import Random
@@ -60,7 +60,7 @@ def snapshot(disk: Disk) -> frozenset[tuple[str, bytes]]:
 
 
 @pytest.mark.parametrize("journal", [False, True])
-def test_after_every_call_with_every_loss_the_acknowledged_version_is_found(journal: bool) -> None:
+def test_acknowledged_version_survives_power_loss_at_every_system_call(journal: bool) -> None:
     store, files = opened(Disk())
     files.records = True
     promise, writer = Promise(store), Writer(store)
@@ -87,7 +87,7 @@ def test_after_every_call_with_every_loss_the_acknowledged_version_is_found(jour
     assert len(seen) > 50
 
 
-def test_what_a_killed_controller_left_is_safe_before_the_next_one_answers_for_it() -> None:
+def test_unsynced_data_of_a_killed_controller_is_synced_before_use() -> None:
     """The next one sees all that was written; a power cut may still take what was not synced."""
     store, files = opened(Disk())
     writer = Writer(store)
@@ -105,7 +105,7 @@ def test_what_a_killed_controller_left_is_safe_before_the_next_one_answers_for_i
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_long_histories_of_cuts_kills_and_full_disks_lose_nothing(seed: int) -> None:
+def test_random_power_cuts_kills_and_full_disks_lose_nothing(seed: int) -> None:
     chance = Random(seed)
     disk = Disk()
     store, files = opened(disk)
@@ -140,7 +140,7 @@ def test_long_histories_of_cuts_kills_and_full_disks_lose_nothing(seed: int) -> 
             promise.kept(store.point)
 
 
-def test_a_start_that_is_interrupted_again_and_again_loses_nothing_of_the_journal() -> None:
+def test_repeatedly_interrupted_startup_preserves_the_journal() -> None:
     store, files = opened(Disk())
     writer = Writer(store)
     store.perform(writer.change("a"))
@@ -160,7 +160,7 @@ def test_a_start_that_is_interrupted_again_and_again_loses_nothing_of_the_journa
     assert len(disks) > 10
 
 
-def test_an_edit_after_a_crash_is_kept_aside_where_the_journal_knows_better() -> None:
+def test_edit_after_a_crash_is_set_aside_if_the_journal_is_newer() -> None:
     """What was edited is not the newest version: nobody could see that in cib.xml."""
     store, files = opened(Disk())
     writer = Writer(store)
@@ -178,7 +178,7 @@ def test_an_edit_after_a_crash_is_kept_aside_where_the_journal_knows_better() ->
     assert (again.origin, again.point) == (DocumentOrigin.OURS, writer.point)
 
 
-def test_a_document_restored_by_hand_goes_before_the_journal() -> None:
+def test_manually_restored_cib_overrides_the_journal() -> None:
     store, files = opened(Disk())
     writer = Writer(store)
     for name in ("a", "b", "c"):
@@ -191,7 +191,7 @@ def test_a_document_restored_by_hand_goes_before_the_journal() -> None:
         assert b'description="a"' in restored.document.to_bytes()
 
 
-def test_the_disk_of_these_tests_can_lose_what_was_not_synced() -> None:
+def test_simulated_disk_can_lose_unsynced_data() -> None:
     files = DiskFiles(Disk())
     files.write("a", b"safe but for its name")
     assert {tuple(left.names) for left in files.disk.after_power_cut()} == {(), ("a",)}
@@ -202,7 +202,7 @@ def test_the_disk_of_these_tests_can_lose_what_was_not_synced() -> None:
     assert found == {b"safe but for its name", b"new"}
 
 
-def test_a_document_is_whole_or_not_there() -> None:
+def test_document_is_written_atomically() -> None:
     """The reader notices every torn form that the disk can leave."""
     store, _ = opened(Disk())
     content = store.document.to_disk_bytes()

@@ -1,4 +1,4 @@
-"""What replicas do for each other: one order of writes, acknowledgement, catching up, exactly once."""
+"""CIB replication: write ordering, acknowledgement, catch-up and exactly-once application."""
 
 from collections import deque
 
@@ -49,7 +49,7 @@ def test_a_configuration_change_waits_for_a_majority_of_disks() -> None:
     assert cluster.outcome("n1", write) is not None
 
 
-def test_without_a_majority_of_votes_every_member_must_keep_a_change() -> None:
+def test_without_a_majority_every_member_must_store_a_change() -> None:
     cluster = Cluster("n1", "n2")
     cluster.form("n1", "n2", majority=False)
     cluster.run()
@@ -64,7 +64,7 @@ def test_without_a_majority_of_votes_every_member_must_keep_a_change() -> None:
     assert (outcome.rc, outcome.kept_on) == (0, 2)
 
 
-def test_a_status_update_is_answered_without_any_disk() -> None:
+def test_status_update_does_not_wait_for_a_disk() -> None:
     cluster = started("n1", "n2", "n3")
     for node in cluster.nodes.values():
         node.disk_is_slow = True
@@ -86,7 +86,7 @@ def test_writes_that_arrive_together_become_one_patch() -> None:
     assert cluster.versions() == {"n1": "0.0.20", "n2": "0.0.20"}
 
 
-def test_a_change_of_the_configuration_does_not_wait_for_others_and_takes_along_what_does() -> None:
+def test_configuration_change_flushes_the_pending_batch() -> None:
     cluster = started("n1")
     dc = cluster["n1"].replica
     waiting = dc.handle(ClientWrite(1, (count_up(),)), Milliseconds(0))
@@ -99,7 +99,7 @@ def test_a_change_of_the_configuration_does_not_wait_for_others_and_takes_along_
     assert dc.handle(TimerFired(GATHER_TIMER), Milliseconds(0)) == []
 
 
-def test_a_turn_is_bounded_by_what_its_writes_cost() -> None:
+def test_batch_size_is_bounded_by_write_cost() -> None:
     cluster = started("n1")
     for _ in range(400):
         cluster.write("n1", count_up())
@@ -124,7 +124,7 @@ def test_one_bad_write_of_a_batch_does_not_hurt_the_others() -> None:
     assert len(cluster.digests()) == 1
 
 
-def test_changes_that_come_while_one_is_on_its_way_to_the_disks_go_together() -> None:
+def test_changes_are_batched_during_a_disk_write() -> None:
     cluster = started("n1", "n2", "n3")
     cluster["n2"].disk_is_slow = cluster["n3"].disk_is_slow = True
     before = cluster["n2"].patches
@@ -159,7 +159,7 @@ def test_a_slow_disk_delays_further_changes_for_a_moment_only() -> None:
     assert has(cluster["n3"], "second")
 
 
-def test_of_changes_that_go_together_exactly_the_bad_ones_are_refused() -> None:
+def test_only_invalid_changes_in_a_batch_are_rejected() -> None:
     cluster = Cluster("n1", "n2", validator=validate)
     cluster.form("n1", "n2")
     cluster.run()
@@ -177,7 +177,7 @@ def test_of_changes_that_go_together_exactly_the_bad_ones_are_refused() -> None:
     assert cluster.versions() == {"n1": "0.3.0", "n2": "0.3.0"}
 
 
-def test_each_of_the_changes_that_went_together_is_known_after_a_restart_of_all() -> None:
+def test_batched_changes_are_remembered_after_a_cluster_restart() -> None:
     cluster = started("n1", "n2", "n3")
     cluster.write("n1", resource("first"))
     together = [cluster.write("n3", resource(f"r{number}")) for number in range(3)]
@@ -194,7 +194,7 @@ def test_each_of_the_changes_that_went_together_is_known_after_a_restart_of_all(
 
 @pytest.mark.parametrize("dc", ["n1", "n2"])
 @pytest.mark.parametrize("after_boot", [5, 1000], ids=["earlier", "in the same millisecond"])
-def test_a_node_writes_after_a_boot_however_soon_its_controller_starts(dc: str, after_boot: int) -> None:
+def test_node_can_write_immediately_after_a_reboot(dc: str, after_boot: int) -> None:
     cluster = started("n1", "n2", "n3")
     for life, incarnation in enumerate((1000, after_boot, after_boot)):
         cluster["n2"].incarnation = incarnation - 1
@@ -211,7 +211,7 @@ def test_a_node_writes_after_a_boot_however_soon_its_controller_starts(dc: str, 
         assert all(has(cluster["n3"], f"{name}{life}") for name in ("early", "late"))
 
 
-def test_so_it_does_after_a_boot_of_all_where_only_the_disks_know_its_last_life():
+def test_node_can_write_after_a_reboot_of_the_whole_cluster():
     cluster = started("n1", "n2", "n3")
     for life in range(2):
         for name in ("n1", "n2", "n3"):
@@ -225,7 +225,7 @@ def test_so_it_does_after_a_boot_of_all_where_only_the_disks_know_its_last_life(
 
 
 @pytest.mark.parametrize("after_boot", [7, 5], ids=["later", "in the same millisecond"])
-def test_and_after_two_boots_of_which_its_own_disk_knows_nothing(after_boot: int) -> None:
+def test_node_can_write_after_two_reboots_that_its_disk_did_not_record(after_boot: int) -> None:
     cluster = started("n1", "n2", "n3")
     cluster["n2"].incarnation = 1000
     cluster.crash("n2")
@@ -253,7 +253,7 @@ def test_and_after_two_boots_of_which_its_own_disk_knows_nothing(after_boot: int
     assert has(cluster["n3"], "late")
 
 
-def test_an_attribute_of_the_document_itself_outlives_a_restart_of_all() -> None:
+def test_root_attribute_survives_a_cluster_restart() -> None:
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n2", Request("modify", xml=b'<cib remote-tls-port="9898"/>'))
     cluster.run()
@@ -298,7 +298,7 @@ def test_configuration_is_refused_without_quorum_unless_forced() -> None:
     assert has(cluster["n1"], "vip")
 
 
-def test_a_vote_for_an_absent_node_is_refused_with_the_reason_and_can_be_forced() -> None:
+def test_adding_an_absent_voter_requires_force() -> None:
     """One node can't be a majority of two, so every later change needs force, too, until the other node is there."""
     cluster = Cluster("n1")
     cluster.form("n1")
@@ -332,7 +332,7 @@ def test_status_is_written_without_quorum_too() -> None:
     assert outcome.rc == 0
 
 
-def test_a_node_that_comes_late_asks_for_the_whole_document() -> None:
+def test_late_joiner_requests_the_full_cib() -> None:
     cluster = Cluster("n1", "n2", "n3")
     cluster.form("n1", "n2")
     cluster.write("n1", resource("vip"))
@@ -344,7 +344,7 @@ def test_a_node_that_comes_late_asks_for_the_whole_document() -> None:
     assert not cluster["n3"].kept_aside
 
 
-def test_a_write_is_carried_out_once_although_the_dc_changes_before_it_answers() -> None:
+def test_write_is_applied_once_across_a_dc_change() -> None:
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n3", count_up())
     cluster.deliver("n3", "n1")
@@ -362,7 +362,7 @@ def test_a_write_is_carried_out_once_although_the_dc_changes_before_it_answers()
     assert {cluster.versions()[name] for name in ("n2", "n3")} == {"0.0.1"}
 
 
-def test_a_write_that_died_with_the_dc_is_carried_out_by_the_next_one() -> None:
+def test_next_dc_applies_a_write_lost_with_its_predecessor() -> None:
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n3", resource("vip"))
     cluster.crash("n1")
@@ -398,7 +398,7 @@ def test_a_patch_of_an_earlier_dc_is_ignored() -> None:
     assert any(note.event == "cib.stale" for note in cluster["n2"].notes)
 
 
-def test_an_acknowledged_change_wins_over_one_that_was_written_but_not_kept() -> None:
+def test_acknowledged_change_beats_an_unacknowledged_one() -> None:
     """A change kept by few in an earlier view must not come back over one that was acknowledged later."""
     cluster = started("n1", "n2", "n3")
     # n1 writes, and only its own disk gets it before it is cut off.
@@ -424,7 +424,7 @@ def test_an_acknowledged_change_wins_over_one_that_was_written_but_not_kept() ->
     assert b'id="lost"' in cluster["n1"].kept_aside[0].document
 
 
-def test_a_change_that_a_later_dc_finds_counts_only_under_its_own_stamp() -> None:
+def test_inherited_change_is_committed_only_under_the_new_term() -> None:
     """The classic trap: kept by one in view A, found and kept by a majority in view C, while view B wrote another."""
     cluster = started("n1", "n2", "n3")
     for node in cluster.nodes.values():
@@ -514,7 +514,7 @@ def test_forced_changes_stay_when_nobody_wrote_anything_else() -> None:
     assert all(has(node, "forced") for node in cluster.nodes.values())
 
 
-def test_a_dc_that_may_write_again_confirms_what_was_forced_before_it_promises_more() -> None:
+def test_dc_commits_forced_changes_before_acknowledging_new_ones() -> None:
     cluster = Cluster("n1", "n2", "n3")
     cluster.form("n1", "n2", writes=False)
     cluster.run()
@@ -540,7 +540,7 @@ def test_a_dc_that_may_write_again_confirms_what_was_forced_before_it_promises_m
     assert cluster.outcome("n2", write) is not None
 
 
-def test_a_full_disk_is_told_and_refuses_further_changes() -> None:
+def test_full_disk_is_reported_and_blocks_changes() -> None:
     cluster = Cluster("n1", "n2")
     cluster.form("n1", "n2", majority=False)
     cluster.run()
@@ -583,7 +583,7 @@ def test_a_version_never_goes_back_when_the_new_dc_missed_status_updates() -> No
     assert len(cluster.digests("n2", "n3")) == 1
 
 
-def test_the_dc_says_when_a_change_can_not_be_lost_any_more() -> None:
+def test_dc_announces_when_a_change_is_durable() -> None:
     cluster = started("n1", "n2", "n3")
     cluster["n1"].committed.clear()
     cluster.write("n1", resource("vip"))
@@ -596,7 +596,7 @@ def nodes(*names: str) -> Request:
     return Request("replace", section="nodes", xml=f"<nodes>{inside}</nodes>".encode())
 
 
-def test_a_new_vote_needs_a_majority_of_the_old_and_of_the_new_list() -> None:
+def test_new_voter_needs_majorities_of_the_old_and_new_voter_lists() -> None:
     cluster = started("n1", "n2", "n3", "n4")
     # n4 is in the view but has no vote yet.
     votes = ("n1", "n2", "n3")

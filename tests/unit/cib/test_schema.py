@@ -1,4 +1,4 @@
-"""Every kind of mistake in a configuration is told with line, element and what is allowed."""
+"""Schema errors report the line, the element and the allowed alternatives."""
 
 import pytest
 
@@ -227,7 +227,7 @@ WRONG += [
 
 
 @pytest.mark.parametrize(("document", "message"), WRONG)
-def test_a_mistake_is_told_in_words(document: Document, message: str) -> None:
+def test_error_has_a_readable_message(document: Document, message: str) -> None:
     reports = validate(document)
     assert reports, "the document is accepted"
     assert message in reports[0].sentence()
@@ -287,11 +287,11 @@ def claiming(version: str, resources: str = "", constraints: str = "", nodes: st
         ),
     ],
 )
-def test_what_the_claimed_version_does_not_have_is_a_mistake(document: Document, message: str) -> None:
+def test_feature_newer_than_the_declared_schema_is_an_error(document: Document, message: str) -> None:
     assert message in validate(document)[0].sentence()
 
 
-def test_every_mistake_of_a_document_is_told_not_only_the_first() -> None:
+def test_all_errors_are_reported() -> None:
     document = cib(
         resources='\n<primitive id="a" class="lsb"/>\n<group id="g"/>',
         nodes='<node id="1"/>',
@@ -304,16 +304,16 @@ def test_every_mistake_of_a_document_is_told_not_only_the_first() -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in schema_names() if name != "none"])
-def test_an_ordinary_document_conforms_to_every_grammar(name: str) -> None:
+def test_ordinary_document_conforms_to_every_schema(name: str) -> None:
     assert validate(cib(resources=A, head=HEAD.replace(b"pacemaker-3.9", name.encode()))) == ()
 
 
-def test_none_accepts_everything_with_a_warning() -> None:
+def test_schema_none_accepts_everything_with_a_warning() -> None:
     document = cib(resources="<nonsense/>", head=HEAD.replace(b"pacemaker-3.9", b"none"))
     assert [report.severity for report in validate(document)] == ["warning"]
 
 
-def test_anything_may_stand_in_the_status() -> None:
+def test_status_is_not_validated() -> None:
     document = cib(resources=A)
     document.insert(document.root[1], Document.from_bytes(b"<cib><x y='z'><id id='a'/></x></cib>").root)
     assert conformance(document.root, "pacemaker-3.9") == ()
@@ -342,7 +342,7 @@ def nested_rules(depth: int, innermost: str) -> Document:
 
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize("depth", [2, 8, 9, 30, 100])
-def test_a_mistake_deep_inside_rules_is_told_before_the_end_of_time(depth: int) -> None:
+def test_validation_of_deeply_nested_rules_terminates(depth: int) -> None:
     """libxml2 tries each rule twice when there is a mistake in it: thirty of them keep it busy for hours."""
     (report,) = validate(nested_rules(depth, '<rule id="wrong"/>'))
     assert report.element == "rule"
@@ -350,7 +350,7 @@ def test_a_mistake_deep_inside_rules_is_told_before_the_end_of_time(depth: int) 
     assert validate(nested_rules(depth, '<expression id="e" attribute="x" operation="defined"/>')) == ()
 
 
-def test_a_document_of_heartbeat_2_is_called_by_its_name() -> None:
+def test_heartbeat_2_document_is_recognised() -> None:
     pair = '<attributes><nvpair id="a" name="stonith_enabled" value="false"/></attributes>'
     sets = f'<crm_config><cluster_property_set id="s">{pair}</cluster_property_set></crm_config>'
     (report,) = validate(Document.from_bytes(f"<cib><configuration>{sets}</configuration></cib>".encode()))

@@ -1,4 +1,4 @@
-"""What an XPath expression matches does not depend on the way in which it is looked for."""
+"""Optimised XPath lookups return the same elements as a full evaluation."""
 
 from __future__ import annotations
 
@@ -30,6 +30,6 @@ TREE = parse(
         "//x[@id",
     ],
 )
-def test_elements_that_are_wanted_by_attributes_are_the_same_ones(expression: str) -> None:
+def test_attribute_lookup_matches_xpath_evaluation(expression: str) -> None:
     plain = expression.replace("//x", "/descendant-or-self::node()/child::x", 1)
     assert select_elements(TREE, expression) == select_elements(TREE, plain)

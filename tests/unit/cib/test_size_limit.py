@@ -1,4 +1,4 @@
-"""A document does not grow past its limit, and is not looked at whole for each write."""
+"""The CIB size limit is enforced without measuring the whole document on each write."""
 
 from __future__ import annotations
 
@@ -38,14 +38,14 @@ class Measured:
         return size_of(root)
 
 
-def test_results_that_take_the_place_of_others_may_come_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_overwritten_results_never_reach_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     measured, space, small = Measured(monkeypatch), SizeLimit(LIMIT), document(1000)
     for number in range(100_000):
         space.reserve(1000, small, Milliseconds(number))
     assert 1 < measured.times < 12
 
 
-def test_a_document_that_is_full_is_refused_and_measured_once_in_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_document_rejects_writes_and_is_measured_only_periodically(monkeypatch: pytest.MonkeyPatch) -> None:
     measured, space, large = Measured(monkeypatch), SizeLimit(LIMIT), document(15 * MIB)
     space.reserve(MIB // 2, large, Milliseconds(0))
     for number in range(1000):
@@ -57,7 +57,7 @@ def test_a_document_that_is_full_is_refused_and_measured_once_in_a_while(monkeyp
     assert measured.times == 2
 
 
-def test_the_dc_refuses_tools_and_takes_what_the_cluster_writes() -> None:
+def test_full_cib_rejects_tool_writes_but_accepts_cluster_writes() -> None:
     content = empty_document()
     point = start(content.version, content.configuration_digest())
     replica = Replica(ReplicaSettings("n1", 1, document_max=16_000), content, point)

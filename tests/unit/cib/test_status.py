@@ -1,4 +1,4 @@
-"""The status section: what is written, in Pacemaker's format, and what a patch of it says."""
+"""Status updates use Pacemaker's format, and their patches yield the matching events."""
 
 import msgspec
 
@@ -102,7 +102,7 @@ def test_a_result_is_recorded_as_pacemaker_does() -> None:
     }
 
 
-def test_a_patch_tells_the_result_that_was_recorded() -> None:
+def test_patch_reports_the_recorded_result() -> None:
     document = with_state()
     [change] = after(document, record_operation("1", VIP, FAILED))
     assert change == OperationRecorded(
@@ -122,7 +122,7 @@ def test_a_patch_tells_the_result_that_was_recorded() -> None:
     )
 
 
-def test_a_result_that_overwrites_another_is_told_too() -> None:
+def test_overwritten_result_is_reported() -> None:
     document = with_state()
     after(document, record_operation("1", VIP, MONITOR))
     later = OperationRecord("monitor", 10_000, "9:4:0:uuid", 0, 0, 9, "n1")
@@ -143,7 +143,7 @@ def test_results_go_to_the_entries_that_pacemaker_uses() -> None:
     assert history_ids("vip", pending) == ("vip_last_0",)
 
 
-def test_what_was_expected_is_no_failure() -> None:
+def test_expected_result_is_not_a_failure() -> None:
     probe = OperationRecord("monitor", 0, "5:3:7:uuid", 7, 0, 7, "n1")
     assert not failed(probe)
     assert failed(OperationRecord("monitor", 0, "5:3:7:uuid", 0, 0, 7, "n1"))
@@ -161,7 +161,7 @@ def test_the_history_of_a_joining_node_is_replaced() -> None:
     ]
 
 
-def test_removals_are_told() -> None:
+def test_removals_are_reported() -> None:
     document = with_state()
     after(document, record_operation("1", VIP, START), record_operation("1", VIP, MONITOR))
     after(document, set_transient_attribute("1", "shutdown", "1"))
@@ -174,7 +174,7 @@ def test_removals_are_told() -> None:
     assert after(document, delete_node_state("1")) == [NodeStateRemoved("1")]
 
 
-def test_a_fail_count_counts_up_and_is_told_by_its_name() -> None:
+def test_fail_count_is_incremented_and_reported_by_name() -> None:
     document = with_state()
     name = "fail-count-vip#monitor_10000"
     assert after(document, set_transient_attribute("1", name, "1")) == [AttributeChanged("n1", name, "1")]
@@ -205,7 +205,7 @@ def test_a_permanent_attribute_can_be_set_and_deleted() -> None:
     assert b"standby" not in document.to_bytes()
 
 
-def test_output_that_is_no_xml_text_is_made_harmless() -> None:
+def test_output_that_is_invalid_in_xml_is_sanitised() -> None:
     document = with_state()
     odd = OperationRecord("start", 0, "5:3:0:uuid", 1, 0, 7, "n1", exit_reason="bell \a, tag <x>, line\n")
     [failure, _] = after(document, record_operation("1", VIP, odd))
@@ -213,7 +213,7 @@ def test_output_that_is_no_xml_text_is_made_harmless() -> None:
     assert failure.exit_reason == "bell ?, tag <x>, line\n"
 
 
-def test_what_an_agent_said_may_hold_characters_that_xml_can_not() -> None:
+def test_agent_messages_may_contain_characters_invalid_in_xml() -> None:
     document = with_state()
     said = 'bad <&> "q"\t\x00\x1b[31m\ufffe\uffff\ud800 \U0001f600'
     after(document, record_operation("1", VIP, msgspec.structs.replace(FAILED, exit_reason=said)))

@@ -1,4 +1,4 @@
-"""The CIB on disk: what a node makes of it at start, after a power cut, an edit, a full disk."""
+"""The on-disk CIB store handles startup, power failures, manual edits and full disks."""
 
 import errno
 import os
@@ -80,7 +80,7 @@ def test_a_new_node_starts_with_an_empty_document_and_no_files() -> None:
     assert files.content == {}
 
 
-def test_what_was_written_is_found_again_with_its_history() -> None:
+def test_stored_cib_is_reloaded_with_its_history() -> None:
     files = RecordedFiles()
     store = opened(files)
     writer = Writer(store)
@@ -92,7 +92,7 @@ def test_what_was_written_is_found_again_with_its_history() -> None:
     assert again.document.to_disk_bytes() == writer.document.to_disk_bytes()
 
 
-def test_status_is_not_kept() -> None:
+def test_status_is_not_stored() -> None:
     document = empty_document()
     document.root[1].set("x", "y")
     assert b"status" not in document.to_disk_bytes()
@@ -123,7 +123,7 @@ def test_every_power_cut_leaves_the_last_acknowledged_version_or_a_newer_one() -
     assert cases > 60
 
 
-def test_a_version_that_came_back_never_claims_a_stamp_under_which_it_was_not_kept() -> None:
+def test_recovered_version_never_claims_an_unstored_stamp() -> None:
     files = written("a")
     store = opened(files)
     writer = Writer(store)
@@ -150,14 +150,14 @@ def test_a_valid_edit_becomes_the_next_version() -> None:
     assert opened(files).origin is DocumentOrigin.OURS
 
 
-def test_an_edit_stands_on_the_version_that_it_was_made_from() -> None:
+def test_edit_records_its_base_version() -> None:
     files = written("a", "b")
     base = opened(files).point
     edited(files, b'description="b"', b'description="by hand"')
     assert opened(files).point.predecessor == base.digest
 
 
-def test_a_power_cut_while_an_edit_is_taken_over_does_not_lose_it() -> None:
+def test_edit_survives_a_power_cut_during_its_import() -> None:
     files = written("a")
     edited(files, b'description="a"', b'description="by hand"')
     start, log_start = dict(files.content), len(files.log)
@@ -169,7 +169,7 @@ def test_a_power_cut_while_an_edit_is_taken_over_does_not_lose_it() -> None:
             assert str(found.document.version) == "0.2.0"
 
 
-def test_an_edit_that_is_saved_while_the_cluster_writes_is_kept_aside(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_edit_during_a_cluster_write_is_set_aside(monkeypatch: pytest.MonkeyPatch) -> None:
     files = RecordedFiles()
     store = opened(files)
     writer = Writer(store)
@@ -187,7 +187,7 @@ def test_an_edit_that_is_saved_while_the_cluster_writes_is_kept_aside(monkeypatc
     assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
 
 
-def test_so_is_one_that_is_saved_before_the_new_file_is_on_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_edit_before_the_new_file_is_durable_is_set_aside(monkeypatch: pytest.MonkeyPatch) -> None:
     files = RecordedFiles()
     store = opened(files)
     writer = Writer(store)
@@ -204,7 +204,7 @@ def test_so_is_one_that_is_saved_before_the_new_file_is_on_the_disk(monkeypatch:
     assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
 
 
-def test_so_is_one_that_is_saved_while_a_start_waits_for_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_edit_during_a_startup_write_is_set_aside(monkeypatch: pytest.MonkeyPatch) -> None:
     files = written("a")
     with monkeypatch.context() as slow:
         slow.setattr(files, "sync", lambda: edited(files, b'description="a"', b'description="by hand"'))
@@ -213,7 +213,7 @@ def test_so_is_one_that_is_saved_while_a_start_waits_for_the_disk(monkeypatch: p
     assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
 
 
-def test_new_layout_or_comments_outside_are_no_edit() -> None:
+def test_formatting_and_outer_comments_do_not_count_as_an_edit() -> None:
     files = written("a")
     files.content[DOCUMENT] = files.content[DOCUMENT].replace(b"\n", b"\n\n   ")
     assert opened(files).origin is DocumentOrigin.OURS
@@ -231,7 +231,7 @@ def test_an_edit_of_an_older_version_is_kept_aside() -> None:
     assert b"a, edited" in (store.read_kept(kept.name) or b"")
 
 
-def test_a_broken_edit_is_refused_with_line_and_column_and_the_last_good_version_is_used() -> None:
+def test_malformed_edit_is_reported_and_the_last_good_version_is_used() -> None:
     files = written("a", "b")
     edited(files, b"<nodes/>", b"<nodes>")
     store = opened(files)
@@ -243,7 +243,7 @@ def test_a_broken_edit_is_refused_with_line_and_column_and_the_last_good_version
     assert opened(files).origin is DocumentOrigin.OURS
 
 
-def test_an_edit_that_the_grammar_refuses_is_treated_the_same() -> None:
+def test_schema_invalid_edit_is_treated_like_a_malformed_one() -> None:
     files = written("a")
     edited(files, b'description="a"', b'description="by hand"')
 
@@ -280,7 +280,7 @@ def test_a_missing_document_is_taken_from_the_archive() -> None:
     assert b'description="b"' in store.document.to_bytes()
 
 
-def test_a_change_of_the_file_while_the_cluster_runs_is_kept_aside_and_told() -> None:
+def test_edit_while_running_is_set_aside_and_reported() -> None:
     files = written("a")
     store = opened(files)
     writer = Writer(store)
@@ -297,7 +297,7 @@ OPERATIONS = 7
 """Of one write: archive, record, its rename, sync, document, its rename, sync."""
 
 
-def test_a_broken_file_that_is_written_while_the_cluster_runs_is_kept_aside_too() -> None:
+def test_malformed_edit_while_running_is_set_aside() -> None:
     files = written("a")
     store = opened(files)
     files.content[DOCUMENT] = b"<cib"
@@ -307,7 +307,7 @@ def test_a_broken_file_that_is_written_while_the_cluster_runs_is_kept_aside_too(
 
 
 @pytest.mark.parametrize("failing_at", range(OPERATIONS))
-def test_a_full_disk_is_told_and_leaves_a_usable_directory(failing_at: int) -> None:
+def test_full_disk_is_reported_and_leaves_a_usable_directory(failing_at: int) -> None:
     broken = RecordedFiles(written("a").content)
     store = opened(broken)
     writer = Writer(store)
@@ -323,7 +323,7 @@ def test_a_full_disk_is_told_and_leaves_a_usable_directory(failing_at: int) -> N
 
 
 @pytest.mark.parametrize("failing_at", range(OPERATIONS))
-def test_a_power_cut_after_a_write_that_failed_loses_nothing_that_was_kept(failing_at: int) -> None:
+def test_power_cut_after_a_failed_write_loses_no_stored_version(failing_at: int) -> None:
     broken = RecordedFiles(written("a").content)
     store = opened(broken)
     writer = Writer(store)
@@ -346,7 +346,7 @@ def test_a_power_cut_after_a_write_that_failed_loses_nothing_that_was_kept(faili
 
 
 @pytest.mark.parametrize("failing_at", range(4 + OPERATIONS))
-def test_an_edit_beside_a_running_cluster_survives_a_disk_that_fails(failing_at: int) -> None:
+def test_edit_while_running_survives_a_disk_failure(failing_at: int) -> None:
     broken = RecordedFiles(written("a").content)
     store = opened(broken)
     writer = Writer(store)
@@ -360,7 +360,7 @@ def test_an_edit_beside_a_running_cluster_survives_a_disk_that_fails(failing_at:
     assert any(b"by hand" in content for content in kept)
 
 
-def test_a_read_only_disk_at_start_is_told_and_the_node_goes_on_from_memory() -> None:
+def test_read_only_disk_is_reported_and_the_node_runs_from_memory() -> None:
     files = written("a")
     edited(files, b'description="a"', b'description="by hand"')
     files.fail_from = len(files.log)
@@ -382,7 +382,7 @@ def test_a_new_stamp_makes_no_new_archive(tmp_path: Path) -> None:
     assert Store.open(tmp_path, nothing_wrong).point == writer.point
 
 
-def test_a_directory_that_vanishes_is_made_again_with_everything_in_it(tmp_path: Path) -> None:
+def test_deleted_directory_is_recreated_with_its_contents(tmp_path: Path) -> None:
     directory = tmp_path / "cib"
     store = Store.open(directory, nothing_wrong)
     writer = Writer(store)
@@ -393,7 +393,7 @@ def test_a_directory_that_vanishes_is_made_again_with_everything_in_it(tmp_path:
     assert (again.origin, again.point) == (DocumentOrigin.OURS, writer.point)
 
 
-def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(tmp_path: Path) -> None:
+def test_node_runs_from_memory_until_its_directory_can_be_created(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("where the state directory should be")
     store = Store.open(tmp_path / "state" / "cib", nothing_wrong)
     assert not store.is_kept
@@ -408,7 +408,7 @@ def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(
     assert Store.open(tmp_path / "state" / "cib", nothing_wrong).point == writer.point
 
 
-def test_a_cib_that_appears_while_the_node_goes_on_without_one_is_kept_aside() -> None:
+def test_cib_file_that_appears_at_run_time_is_set_aside() -> None:
     """A file system that was mounted late, or a file that somebody laid there."""
     files = RecordedFiles()
     store = opened(files)
@@ -418,7 +418,7 @@ def test_a_cib_that_appears_while_the_node_goes_on_without_one_is_kept_aside() -
     assert [store.read_kept(item.name) for item in store.divergences()] == [late]
 
 
-def test_a_disk_that_cannot_be_read_is_told_to_whoever_asks_for_kept_documents() -> None:
+def test_listing_saved_copies_reports_an_unreadable_disk() -> None:
     class Broken(RecordedFiles):
         def names(self) -> list[str]:
             raise OSError(errno.EIO, "Input/output error")
@@ -427,14 +427,14 @@ def test_a_disk_that_cannot_be_read_is_told_to_whoever_asks_for_kept_documents()
         opened(Broken()).divergences()
 
 
-def test_who_must_own_the_files_is_told() -> None:
+def test_required_file_owner_is_reported() -> None:
     text = reason_of(PermissionError(errno.EACCES, "Permission denied", "/state/cib/cib.xml"))
     assert text.startswith("/state/cib/cib.xml: Permission denied; ")
     assert f"must belong to the user that the cluster runs as (uid {os.geteuid()})" in text
     assert reason_of(OSError(errno.EDQUOT, "Disk quota exceeded", "/state/cib/cib.xml")) == "Disk quota exceeded"
 
 
-def test_archives_and_kept_documents_are_limited() -> None:
+def test_archives_and_saved_copies_are_limited() -> None:
     files = written(*[f"r{number}" for number in range(120)])
     assert len([name for name in files.content if name.endswith(".raw")]) == 100
     store = opened(files)
@@ -454,7 +454,7 @@ def test_the_files_on_a_real_disk_can_be_read_again(tmp_path: Path) -> None:
     assert (tmp_path / "cib" / "cib.xml").stat().st_mode & 0o077 == 0
 
 
-def test_files_that_somebody_opened_to_others_are_closed_at_the_start(tmp_path: Path) -> None:
+def test_loose_file_permissions_are_tightened_at_startup(tmp_path: Path) -> None:
     store = Store.open(tmp_path / "cib", nothing_wrong)
     assert store.perform(Writer(store).change("first")) == Persisted(1)
     for path in (tmp_path / "cib").iterdir():

@@ -1,4 +1,4 @@
-"""An old configuration comes out in the newest form, says the same, and what is lost is told."""
+"""A schema upgrade preserves the configuration's meaning and reports dropped settings."""
 
 from __future__ import annotations
 
@@ -189,17 +189,17 @@ def upgraded(root: Element) -> Upgrade:
 
 
 @pytest.mark.parametrize(("old", "expected"), [case[1:] for case in CHANGES], ids=[case[0] for case in CHANGES])
-def test_an_old_form_gets_the_new_one(old: Element, expected: str) -> None:
+def test_legacy_syntax_is_converted(old: Element, expected: str) -> None:
     assert expected in serialise(upgraded(old).root).decode()
 
 
 @pytest.mark.parametrize(("old", "told"), LOST)
-def test_what_is_lost_is_told(old: Element, told: str) -> None:
+def test_dropped_settings_are_reported(old: Element, told: str) -> None:
     assert any(told in report.sentence() for report in upgraded(old).changes)
 
 
 @pytest.mark.parametrize("name", [name for name in schema_names() if name != "none"])
-def test_a_document_without_old_forms_only_claims_the_newest_version(name: str) -> None:
+def test_modern_document_changes_only_its_schema_version(name: str) -> None:
     old = cib(name.removeprefix("pacemaker-"), nodes='<node id="1" uname="n" type="member"/>')
     result = upgraded(old)
     assert result.changes == ()
@@ -207,7 +207,7 @@ def test_a_document_without_old_forms_only_claims_the_newest_version(name: str) 
     assert serialise(result.root) == serialise(old)
 
 
-def test_constraints_go_with_a_resource_that_no_version_can_run_any_more() -> None:
+def test_unsupported_resource_is_removed_with_its_constraints() -> None:
     gone = A.replace('"a"', '"b"').replace("lsb", "nagios")
     sets = '<resource_set id="s"><resource_ref id="a"/><resource_ref id="b"/></resource_set>'
     orders = f'<rsc_order id="o1" first="a" then="b"/><rsc_order id="o2">{sets}</rsc_order>'
@@ -229,7 +229,7 @@ def said(element: Element) -> tuple[object, ...]:
 
 @pytest.mark.skipif(shutil.which("cibadmin") is None, reason="Pacemaker is not installed")
 @pytest.mark.parametrize("old", [old for _, old, _ in CHANGES if old.get("validate-with", "") < "pacemaker-3"])
-def test_the_installed_pacemaker_makes_the_same_of_it(tmp_path: Path, old: Element) -> None:
+def test_upgrade_matches_the_installed_pacemaker(tmp_path: Path, old: Element) -> None:
     """Of those that every Pacemaker of today knows how to upgrade."""
     path = tmp_path / "cib.xml"
     path.write_bytes(serialise(old))

@@ -1,4 +1,4 @@
-"""Values as they are written and read in documents, and as people are shown them."""
+"""Parsing and formatting of numbers, durations and names in the CIB."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_an_interval_is_shown_in_the_largest_units_that_fit(milliseconds: int, t
     ("text", "number"),
     [("12", 12), (" -7x", -7), ("+5 6", 5), ("\t08", 8), ("", None), ("x1", None), ("- 1", None), ("+", None)],
 )
-def test_the_number_at_the_start_of_a_text_counts(text: str, number: int | None) -> None:
+def test_leading_number_is_parsed(text: str, number: int | None) -> None:
     assert leading_integer(text) == number
     assert bounded_integer(text, 0) == max(number or 0, 0)
 
@@ -65,16 +65,16 @@ def test_the_number_at_the_start_of_a_text_counts(text: str, number: int | None)
         ("PT1M x", -1),
     ],
 )
-def test_durations_have_units_and_may_be_followed_by_something(text: str, milliseconds: int) -> None:
+def test_durations_accept_units_and_trailing_text(text: str, milliseconds: int) -> None:
     assert interval_ms_or(text, -1) == milliseconds
 
 
-def test_a_name_begins_with_a_letter_or_a_line() -> None:
+def test_name_starts_with_a_letter_or_underscore() -> None:
     assert all(map(is_name, ("a", "_", "a-b.c_1", "é1")))
     assert not any(map(is_name, ("", "1a", "-a", ".a", "a b", "a:b", "a\n")))
 
 
-def test_numbers_with_more_digits_than_python_reads_are_very_large_ones() -> None:
+def test_numbers_beyond_the_python_digit_limit_count_as_very_large() -> None:
     digits = "9" * 5_000
     assert parse_score(digits) == INFINITY
     assert parse_score(f"-{digits}") == -INFINITY

@@ -1,4 +1,4 @@
-"""Which XPath expressions take a time in proportion to the document, told without evaluating them."""
+"""The cost of an XPath expression is estimated without evaluating it."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ MORE = """
 
 
 @pytest.mark.parametrize("expression", IN_PROPORTION)
-def test_what_tools_ask_is_in_proportion_to_the_document(expression: str) -> None:
+def test_typical_tool_queries_have_linear_cost(expression: str) -> None:
     assert not is_costly(expression, lambda: pytest.fail("its size does not matter"))
 
 
 @pytest.mark.parametrize("expression", MORE)
-def test_what_looks_at_elements_for_each_element_is_costly_in_a_large_document(expression: str) -> None:
+def test_quadratic_queries_are_costly_in_a_large_document(expression: str) -> None:
     assert is_costly(expression, lambda: LARGE)
     assert not is_costly(expression, lambda: 10)
 
@@ -61,28 +61,28 @@ NOT_UNDERSTOOD = ("//a[", "//a[nobody(1)]", "//a[$x]", "'", "//a" + "[1]" * 5000
 
 
 @pytest.mark.parametrize("expression", NOT_UNDERSTOOD)
-def test_what_is_not_understood_counts_as_costly(expression: str) -> None:
+def test_unrecognised_syntax_counts_as_costly(expression: str) -> None:
     assert is_costly(expression, lambda: 10)
 
 
-def test_an_answer_in_which_elements_stand_many_times_is_costly() -> None:
+def test_result_with_repeated_elements_is_costly() -> None:
     for expression in ("//*", "//node()[@a]", "//a/..", "//a/ancestor::*"):
         assert is_costly(expression, lambda: LARGE, answered=True)
     for expression in ("//nvpair", "/cib/*", "//*[@id='x']", "//*/@id", "/cib/configuration/resources/*"):
         assert not is_costly(expression, lambda: LARGE, answered=True)
 
 
-def test_texts_count_by_their_length_and_never_hide_what_is_between_them() -> None:
+def test_string_literals_count_by_length_and_hide_no_syntax() -> None:
     long = "x" * 100
     assert shape_of(f"//a[@b='{long}' and @c=\"it's\"]") == f"//a[@b='{long}' and @c='']"
     assert is_costly(f"//a[@b='{long}'][count(//*)>1][@c='{long}']", lambda: LARGE)
 
 
-def test_nothing_is_no_expression() -> None:
+def test_empty_expression() -> None:
     assert not is_costly("", lambda: LARGE)
 
 
-def test_the_bound_grows_as_the_evaluation_does() -> None:
+def test_estimate_grows_with_the_actual_cost() -> None:
     assert work("//*[count(//*)>1]", 2000.0) == pytest.approx(4 * work("//*[count(//*)>1]", 1000.0), rel=0.01)
     assert work("//*[@a]", 2000.0) == pytest.approx(2 * work("//*[@a]", 1000.0), rel=0.01)
     assert DEPTH < PER_ELEMENT_MAX < UNITS_MAX

@@ -1,5 +1,4 @@
-"""In the controller nobody's XPath can keep the event loop, wherever it comes from: requests of members' tools, and
-permissions."""
+"""An expensive XPath in a request or ACL cannot block the controller's event loop."""
 
 from __future__ import annotations
 
@@ -28,7 +27,7 @@ def document(monkeypatch: pytest.MonkeyPatch) -> Document:
     return Document.from_bytes(DOCUMENT.encode())
 
 
-def test_a_member_that_lets_a_costly_change_pass_gets_it_back(document: Document) -> None:
+def test_costly_write_is_rejected_and_rolled_back(document: Document) -> None:
     before = document.to_bytes()
     requests = [Request("delete", xpath="//nvpair[@id='n7']"), Request("delete", xpath=COSTLY, multiple=True)]
     with pytest.raises(CostlyExpression) as caught:
@@ -37,16 +36,18 @@ def test_a_member_that_lets_a_costly_change_pass_gets_it_back(document: Document
     assert document.to_bytes() == before
 
 
-def test_a_costly_permission_lets_its_user_do_nothing_here_and_nobody_else_notices(document: Document) -> None:
+def test_costly_acl_blocks_only_its_own_user(document: Document) -> None:
     with pytest.raises(CostlyExpression):
         read(document, Request("query"), Subject("ann"))
     assert b'id="n7"' in read(document, Request("query"), Subject("bob"))
 
 
-def test_a_wrong_expression_still_matches_nothing(document: Document) -> None:
+def test_invalid_expression_matches_nothing(document: Document) -> None:
     assert perform(document, [Request("delete", xpath="//a[")]) == (b"",)
 
 
-def test_elsewhere_it_is_evaluated(document: Document, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_costly_expression_is_evaluated_outside_the_controller(
+    document: Document, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(CostGuard, "on", False)
     assert b"enable-acl" in read(document, Request("query", section="crm_config"), Subject("ann"))

@@ -10,8 +10,8 @@ from manage.history.incidents import Incidents
 from tests.unit.console.clusters import WELL
 from tests.unit.console.example_shop import DAY_MS, failover, month_of_incidents
 from tests.unit.console.living import House
-from tests.unit.console.test_a_part import WEB, as_alice
 from tests.unit.console.test_emergencies import Person, at_night
+from tests.unit.console.test_partial_access import WEB, as_alice
 
 HOUR_MS = 3_600_000
 

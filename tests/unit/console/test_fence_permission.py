@@ -1,12 +1,12 @@
-"""Fencing is disabledered only to users who may write the node's status, even if they can read everything."""
+"""Fencing is offered only to users who may write the node's status. Full read access is not enough."""
 
 from pathlib import Path
 
 import pytest
 
 from tests.unit.console.clusters import LOST
-from tests.unit.console.test_a_part import STATUS, WEB, as_alice
 from tests.unit.console.test_emergencies import FROM_HERE, Person
+from tests.unit.console.test_partial_access import STATUS, WEB, as_alice
 
 
 @pytest.mark.parametrize(

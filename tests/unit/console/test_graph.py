@@ -8,8 +8,8 @@ from console.view_models.resource_graph import BOXES_MAX, COMPONENT_BOXES_MAX
 from tests.unit.console.browsing import Browser
 from tests.unit.console.clusters import SICK, WELL
 from tests.unit.console.example_shop import SHOP, extended, primitives
-from tests.unit.console.test_a_part import LINE, as_alice
 from tests.unit.console.test_emergencies import Person
+from tests.unit.console.test_partial_access import LINE, as_alice
 
 
 def boxes(page: str) -> list[str]:

@@ -10,9 +10,9 @@ from manage.status.background_health_results import not_run
 from manage.status.health_finding import WRONG, Finding
 from tests.unit.console.clusters import AT, HEALTHY
 from tests.unit.console.living import House
-from tests.unit.console.test_a_part import NODES, STATUS, WEB, as_alice
 from tests.unit.console.test_emergencies import Person, at_night
-from tests.unit.console.test_first_page import says_soon
+from tests.unit.console.test_partial_access import NODES, STATUS, WEB, as_alice
+from tests.unit.console.test_status_page import says_soon
 
 ADVICE = advise("Remove the address", "ip address flush", "eth1", on="n2", risk="Connections break.")
 DUPLICATE = Finding.of(WRONG, "surroundings.duplicate-address", "web's address is in use", remedy=ADVICE, node="n2")

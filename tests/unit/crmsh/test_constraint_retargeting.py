@@ -267,7 +267,10 @@ TAGS = '<tag id="t"><obj_ref id="p"/></tag><tag id="u"><obj_ref id="fencing"/></
             "'cl'",
         ),
         ('<rsc_location id="x" rsc="t" node="n1" score="1"/>', "'t' expands to 'p', and 'p' is inside clone 'cl'"),
-        ('<rsc_location id="x" rsc="u" node="n1" score="1"/>', "'u' expands to 'fencing', and that is"),
+        (
+            '<rsc_location id="x" rsc="u" node="n1" score="1"/>',
+            "'u' expands to 'fencing', and the referenced object is",
+        ),
         ('<rsc_colocation id="x" rsc="v" with-rsc="v" score="1"/>', "both sides are tags"),
         ('<rsc_location id="x" rsc-pattern="^p$" node="n1" score="1"/>', "its pattern matches 'p'"),
     ],

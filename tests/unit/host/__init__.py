@@ -1,1 +1,1 @@
-"""Tests of what is done to a machine."""
+"""Tests of host setup and administration."""

@@ -3,7 +3,7 @@
 import pytest
 
 from host.health.node_consistency import compare
-from tests.unit.host.test_members_alike import ONE, TWO, changed
+from tests.unit.host.test_member_consistency import ONE, TWO, changed
 
 
 def levels(**answer):

@@ -1,4 +1,4 @@
-"""The services for firewalld that the packages bring."""
+"""The packaged firewalld service definitions."""
 
 from pathlib import Path
 
@@ -18,7 +18,7 @@ def ports(name):
     }
 
 
-def test_they_open_the_ports_that_are_used():
+def test_services_open_the_cluster_ports():
     streams = {("tcp", port) for port in (UDP_PORT_DEFAULT, PORT_DEFAULT, DEFAULT_PORT)}
     assert ports("pacekeeper") == {("udp", UDP_PORT_DEFAULT), *streams}
     assert ports("pacekeeper-console") == {("tcp", PORT)}

@@ -24,7 +24,7 @@ from manage.status.service_status import read_status_with_services
 from stonith.messages import DeviceAnswer
 from tests.unit.console.clusters import WELL
 from tests.unit.crmsh.samples import TWO_NODES
-from tests.unit.host.test_members_alike import ONE, TWO, changed, now
+from tests.unit.host.test_member_consistency import ONE, TWO, changed, now
 
 
 def fenced_by(*devices: str, option: str = 'name="stonith-enabled" value="true"', more: str = "") -> Document:

@@ -1,4 +1,4 @@
-"""Which node of a classic Heartbeat may come over now, and what it begins with."""
+"""Migration from Heartbeat: node order, initial CIB and rollback."""
 
 import os
 from collections.abc import Callable
@@ -43,16 +43,16 @@ def classic(
         ("HERE 10.0.0.80\nother 10.0.0.81\n", "transition", "starting or moving"),
     ],
 )
-def test_the_node_that_runs_nothing_goes_first(tmp_path, lines, held, why):
+def test_idle_node_migrates_first(tmp_path, lines, held, why):
     found = [finding.text for finding in migration_objections(classic(tmp_path, lines, held))]
     assert [why in text for text in found] == ([True] if why else [])
 
 
-def test_the_last_node_goes_with_its_services(tmp_path):
+def test_last_node_migrates_with_its_services(tmp_path):
     assert list(migration_objections(classic(tmp_path, "HERE 10.0.0.80\n", "all", active=()))) == []
 
 
-def test_a_watchdog_is_in_the_way(tmp_path):
+def test_watchdog_blocks_the_migration(tmp_path):
     (found,) = migration_objections(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
     assert "would reset this machine when Heartbeat exits" in found.text
 
@@ -68,7 +68,7 @@ def test_the_first_node_begins_in_maintenance_with_all_nodes_marked(tmp_path):
     assert [report for report in verify_cib(data) if report.code.startswith("schema.")] == []
 
 
-def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path, monkeypatch):
+def test_failed_start_restores_heartbeat_and_its_files(tmp_path, monkeypatch):
     done = []
 
     def note(name: str) -> Callable[..., None]:
@@ -97,7 +97,7 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
 
 
 @pytest.mark.parametrize("stonith", ["", "stonith_host * ssh other\n"])
-def test_the_way_back_leads_to_fencing_where_ha_cf_has_it(tmp_path, monkeypatch, stonith):
+def test_rollback_leads_to_fencing_if_ha_cf_configures_it(tmp_path, monkeypatch, stonith):
     for module, name in ((heartbeat_control, "end"), (from_heartbeat.system_setup, "claim")):
         monkeypatch.setattr(module, name, lambda **_: None)
     for name in ("enable", "start"):

@@ -1,4 +1,4 @@
-"""What is refused and what is made where Corosync stays, and where a cluster changes its engine."""
+"""Migration that keeps Corosync, and switching between cluster stacks."""
 
 from pathlib import Path
 
@@ -35,14 +35,14 @@ def config_of(text: str):
     return result.config
 
 
-def test_what_lives_on_corosync_comes_along_where_that_is_kept():
+def test_corosync_dependent_resources_migrate_if_corosync_is_kept():
     document, sbd = theirs(DB.format("controld", "")), Sbd(has_disks=True, watches_cluster=False)
     conf = CONF.removesuffix("}\n") + "    device {\n        model: net\n    }\n}\n"
     assert against(document, conf, sbd) == ""
     assert against(document, conf, sbd, keeps=False).count("--keep-corosync") == 3
 
 
-def test_what_would_reset_a_node_on_a_shared_ring_is_refused():
+def test_setups_that_would_reset_a_node_on_a_shared_ring_are_rejected():
     document = theirs()
     assert "SBD_PACEMAKER=no" in against(document, sbd=Sbd(has_disks=True, watches_cluster=True))
     assert "diskless sbd" in against(document, sbd=Sbd(has_disks=False, watches_cluster=True))
@@ -63,11 +63,11 @@ def test_what_would_reset_a_node_on_a_shared_ring_is_refused():
         ("", "", True),
     ],
 )
-def test_sbd_counts_as_it_runs_and_as_it_will_start(titles, settings, watches):
+def test_running_and_configured_sbd_settings_are_both_checked(titles, settings, watches):
     assert read_sbd(f"8 sbd: watcher: /dev/sdb - slot: 0\n{titles}", settings) == Sbd(True, watches)
 
 
-def test_pacemakers_marks_stay_on_its_side():
+def test_pacemaker_maintenance_attributes_are_not_imported():
     marked = configuration_for_pacemaker(Document.from_bytes(our_cib(theirs())), theirs(), is_marked=True)
     assert [node.attributes for node in nodes(marked)] == [{"maintenance": "true"}] * 2
     assert [each for each in verify(marked) if each.code.startswith("schema.")] == []
@@ -75,19 +75,19 @@ def test_pacemakers_marks_stay_on_its_side():
     assert not pacemaker_maintenance.are_in(Document.from_bytes(our_cib(marked)))
 
 
-def test_the_groups_of_a_ring_say_who_runs_what():
+def test_cpg_groups_identify_the_cluster_manager_of_each_node():
     text = "Group Name\t       PID\t   Node ID\ncrmd\\x00\n\t\t 7\t 2 (10.0.0.2)\npacekeeper\n\t\t 9\t 1 (10.0.0.1)\n"
     groups = cpg_groups.read_groups(text)
     assert (cpg_groups.with_pacemaker(groups), cpg_groups.with_ours(groups)) == ({"2"}, {"1"})
 
 
 @pytest.mark.parametrize(("stack", "named"), [("pacekeeper", True), ("corosync", False)])
-def test_verify_names_the_lock_manager_on_the_other_engine(stack, named):
+def test_verify_reports_dlm_on_the_native_stack(stack, named):
     data = theirs(DB.format("controld", "")).to_bytes().replace(b'value="corosync"', f'value="{stack}"'.encode())
     assert any("crm cluster engine corosync" in each.sentence() for each in verify_cib(data)) == named
 
 
-def test_nodes_keep_their_ids_where_corosync_can_have_them():
+def test_node_ids_are_kept_if_valid_for_corosync():
     members = [
         ConfiguredNode(its, name, "member", {}) for name, its in zip("abcd", ("x", "1", "70000", "7"), strict=True)
     ]
@@ -95,7 +95,7 @@ def test_nodes_keep_their_ids_where_corosync_can_have_them():
 
 
 @pytest.mark.parametrize(("line", "waits"), [("", False), ("wait_for_all two\n", True)])
-def test_nodes_links_and_times_go_forth_and_back(line, waits):
+def test_nodes_links_and_timeouts_round_trip(line, waits):
     conf = stack_config_conversion.corosync_conf("shop", config_of(HA_CF + line), {"a": 5, "b": 2}, ADDRESSES)
     root = parse(conf)
     assert (root.get("totem.token"), root.get("quorum.two_node")) == ("7000", "1")

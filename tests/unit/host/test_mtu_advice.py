@@ -2,7 +2,7 @@
 
 from heartbeat.file_changes import NarrowPath
 from host.health.node_consistency import compare
-from tests.unit.host.test_members_alike import ONE, TWO, link
+from tests.unit.host.test_member_consistency import ONE, TWO, link
 
 
 def advice(mtu, peer=TWO):

@@ -1,4 +1,4 @@
-"""Our unit beside a classic Heartbeat's, and what comes with it."""
+"""Installation of Pacekeeper's systemd unit alongside Heartbeat's."""
 
 import os
 import subprocess
@@ -22,7 +22,7 @@ def places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path,
     return ours, theirs, link
 
 
-def test_an_update_renews_our_unit_only_where_it_is_in_force(places):
+def test_update_rewrites_the_unit_only_where_it_is_in_use(places):
     ours, _, _ = places
     heartbeat_unit.install_if_free()
     assert not ours.exists()
@@ -31,7 +31,7 @@ def test_an_update_renews_our_unit_only_where_it_is_in_force(places):
     assert "StateDirectoryMode=0750" in ours.read_text()
 
 
-def test_an_update_leaves_it_masked(places):
+def test_update_keeps_the_unit_masked(places):
     ours, theirs, _ = places
     theirs.unlink()
     ours.symlink_to(os.devnull)
@@ -39,7 +39,7 @@ def test_an_update_leaves_it_masked(places):
     assert ours.is_symlink()
 
 
-def test_a_link_that_was_made_for_one_never_starts_the_other(places):
+def test_enabling_one_unit_never_starts_the_other(places):
     ours, theirs, link = places
     heartbeat_unit.place()
     link.symlink_to(ours)
@@ -54,13 +54,13 @@ def test_a_link_that_was_made_for_one_never_starts_the_other(places):
     assert (ours.exists(), link.is_symlink()) == (True, False)
 
 
-def test_the_target_for_what_agents_need_is_made_where_all_others_go_before_it(tmp_path):
+def test_resource_agents_deps_target_is_generated_at_lowest_priority(tmp_path):
     for path, text in system_files.units(tmp_path / "system", Path("/usr/sbin")).items():
         system_files.write(path, text)
     subprocess.run([tmp_path / "system-generators/pacekeeper", "normal", "early", tmp_path], check=True)
     assert (tmp_path / "resource-agents-deps.target").read_text().splitlines()[0] == "[Unit]"
 
 
-def test_alerts_may_enter_the_directory_of_our_commands(tmp_path):
+def test_alert_agents_can_access_the_command_directory(tmp_path):
     (tmp_path / "commands").mkdir(mode=0o750)
     assert provide_commands(tmp_path / "commands", []).stat().st_mode & 0o777 == 0o755

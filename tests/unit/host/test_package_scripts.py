@@ -1,4 +1,4 @@
-"""The filter between scripts of packages and the programs by which they start, stop and enable units."""
+"""The wrappers that keep package scripts from starting, stopping or enabling cluster units."""
 
 import os
 import shutil
@@ -9,7 +9,7 @@ import pytest
 
 from host.install import compatibility_units, maintainer_script_guard
 from host.install.file_diversions import Diversions
-from tests.unit.host.test_placing import interruptions, state
+from tests.unit.host.test_command_links import interruptions, state
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
 
@@ -47,24 +47,24 @@ def called(root: Path, name: str, *words: str, package: str = "pacemaker") -> tu
         ("invoke-rc.d nginx restart", "nginx|restart|"),
     ],
 )
-def test_a_package_reaches_all_units_but_ours(root, line, given):
+def test_packages_can_control_only_non_cluster_units(root, line, given):
     maintainer_script_guard.place(root)
     assert called(root, *line.split()) == (given, 5 if given else 0)
 
 
-def test_a_package_does_not_restart_the_corosync_on_which_the_node_lives(root):
+def test_packages_cannot_restart_corosync_under_a_running_node(root):
     compatibility_units.place(root, keeps_corosync=True)
     maintainer_script_guard.place(root)
     assert called(root, "deb-systemd-invoke", "restart", "corosync.service", package="corosync") == ("", 0)
 
 
-def test_what_people_type_arrives_as_it_is(root):
+def test_interactive_commands_pass_through(root):
     maintainer_script_guard.place(root)
     assert called(root, "invoke-rc.d", "pacemaker", "stop", package="") == ("pacemaker|stop|", 5)
     assert called(root, "invoke-rc.d", "a b", "*", "") == ("a b|*||", 5)
 
 
-def test_the_programs_work_after_a_power_cut_at_any_point_and_come_back(root, monkeypatch):
+def test_wrapped_programs_survive_a_power_cut_and_can_be_restored(root, monkeypatch):
     before = state(root)
     for _ in interruptions(monkeypatch, lambda: maintainer_script_guard.place(root)):
         assert {called(root, name, "nginx") for name in PLACES} == {("nginx|", 5)}
@@ -72,7 +72,7 @@ def test_the_programs_work_after_a_power_cut_at_any_point_and_come_back(root, mo
         assert state(root) == before
 
 
-def test_a_program_that_an_administrator_has_diverted_stays_his(root):
+def test_administrator_diversion_is_preserved(root):
     program = maintainer_script_guard.PROGRAMS[0]
     subprocess.run(["dpkg-divert", "--root", root, "--local", "--no-rename", program], capture_output=True, check=True)
     maintainer_script_guard.place(root)

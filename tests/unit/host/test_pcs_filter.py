@@ -1,4 +1,4 @@
-"""The filter before pcs."""
+"""The wrapper around pcs."""
 
 import shutil
 import subprocess
@@ -26,7 +26,7 @@ def called(pcs, *words):
     return subprocess.run([pcs, *words], capture_output=True, text=True, check=False, timeout=30)
 
 
-def test_what_would_set_up_pacemakers_daemon_is_refused_with_our_line(pcs):
+def test_pacemaker_daemon_setup_is_rejected_with_an_alternative(pcs):
     for line, said in {
         "cluster node add-remote db7 192.0.2.7 op monitor interval=9": "'crm cluster add --remote db7'",
         "--force cluster node --skip-offline add-guest g1 vm": "'crm cluster add --guest g1'",
@@ -37,7 +37,7 @@ def test_what_would_set_up_pacemakers_daemon_is_refused_with_our_line(pcs):
         assert (done.returncode, done.stdout, said in done.stderr) == (1, "", True), line
 
 
-def test_all_else_arrives_as_it_is(pcs):
+def test_other_commands_pass_through(pcs):
     for words in (
         ("cluster", "node", "add", "add-remote"),
         ("resource", "create", "a b", "*", "", "cluster", "node", "add-remote"),
@@ -48,7 +48,7 @@ def test_all_else_arrives_as_it_is(pcs):
         assert (done.returncode, done.stdout) == (5, "|".join(words) + "|")
 
 
-def test_nothing_is_left_where_its_package_was_removed_meanwhile(pcs, tmp_path):
+def test_nothing_remains_after_the_pcs_package_is_removed(pcs, tmp_path):
     pcs.with_name("pcs.distrib").unlink()
     pcs_wrapper.place(tmp_path)
     assert called(pcs, "status").returncode == 127

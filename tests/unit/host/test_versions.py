@@ -1,4 +1,4 @@
-"""What an upgrade leaves until nobody uses it."""
+"""An upgrade keeps old versions installed while they are in use."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Tests of the library of shell, tools and console."""
+"""Tests of the management library that the shell, tools and console share."""

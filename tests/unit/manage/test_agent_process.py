@@ -1,4 +1,4 @@
-"""Asking agents past the cluster."""
+"""Running agents directly, bypassing the cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     agent_process.finder.cache_clear()
 
 
-def test_an_agent_that_takes_too_long_is_ended_with_its_children(root: Path) -> None:
+def test_timeout_kills_the_agent_and_its_children(root: Path) -> None:
     file = root / "child"
     agent = AgentName("ocf", "test", "Sleeper")
     for limit_ms in (500, 5000, 50_000):  # a slow machine may need more to begin at all
@@ -50,13 +50,13 @@ def test_an_agent_that_takes_too_long_is_ended_with_its_children(root: Path) -> 
     raise AssertionError("the agent's child goes on")
 
 
-def test_an_agent_that_is_not_there_is_told_as_the_executor_would(root: Path) -> None:
+def test_missing_agent_is_reported_as_by_the_executor(root: Path) -> None:
     answered = run_agent_locally(Operation("x", AgentName("ocf", "test", "Nobody"), "validate-all", 0, 500, {}))
     assert answered.code
     assert "Nobody" in answered.reason
 
 
-def test_an_agent_has_ended_though_its_daemon_keeps_the_output_open(root: Path) -> None:
+def test_agent_finishes_although_its_daemon_keeps_stdout_open(root: Path) -> None:
     (root / "resource.d/test/Sleeper").write_text('#!/bin/sh\nsleep 99 &\necho $!\necho "mode $(cat)" >/dev/stderr\n')
     ran = run_agent_locally(Operation("x", AgentName("ocf", "test", "Sleeper"), "start", 0, 60_000, {}))
     os.kill(int(ran.out), 9)

@@ -1,4 +1,4 @@
-"""Agents that are not there, and parameters that they need or don't know, are told before they are written."""
+"""Missing agents and missing or unknown parameters are reported before a commit."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_installed_and_shipped_agents_are_listed_together() -> None:
     assert "IPaddr2" in agent_types("ocf", "pacekeeper")
 
 
-def test_a_shipped_agent_tells_its_parameters_without_a_process() -> None:
+def test_builtin_metadata_is_read_without_a_subprocess() -> None:
     found = read_metadata("ocf", "heartbeat", "IPaddr2")
     assert found is not None
     assert "ip" in {parameter.name for parameter in found.parameters}
@@ -78,7 +78,7 @@ def test_a_misspelt_agent_is_an_error_with_the_nearest_name() -> None:
     ]
 
 
-def test_what_must_be_unique_is_refused_a_second_time() -> None:
+def test_duplicate_unique_parameter_is_rejected() -> None:
     address, mount = "IPaddr2 params ip=192.0.2.10", "Filesystem params directory=/srv fstype=ext4 device=/dev/"
     stop = "op stop timeout=100s"
     assert sentences(f"primitive vip2 ocf:pacekeeper:{address} {stop}", base=TWO_NODES) == [
@@ -91,7 +91,7 @@ def test_what_must_be_unique_is_refused_a_second_time() -> None:
     )
 
 
-def test_a_value_that_was_no_more_unique_before_is_only_warned_of() -> None:
+def test_existing_duplicate_is_only_a_warning() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     for name in ("one", "two"):
         copy.enter(f"primitive {name} ocf:pacekeeper:IPaddr2 params ip=192.0.2.10 nic=eth0 op stop timeout=100s")
@@ -100,13 +100,13 @@ def test_a_value_that_was_no_more_unique_before_is_only_warned_of() -> None:
     assert [report.severity for report in check_agents(copy, None)] == ["warning"]
 
 
-def test_an_agent_that_only_the_executor_finds_is_none() -> None:
+def test_agent_known_only_to_the_executor_is_accepted() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.enter("primitive y ocf:heartbeat:Dumy")
     assert check_agents(copy, KnowsDumy()) == []
 
 
-def test_a_misspelt_provider_and_a_class_that_nothing_runs_are_errors() -> None:
+def test_misspelt_provider_and_unsupported_class_are_errors() -> None:
     provider, standard = sentences("primitive a ocf:heartbeet:Dummy", "primitive b upstart:nginx")
     assert "there is no provider 'heartbeet' on this node; did you mean 'heartbeat'?" in provider
     assert "the class 'upstart' is not supported" in standard
@@ -125,7 +125,7 @@ def test_a_unit_that_systemd_starts_at_boot_is_warned_of(tmp_path: Path, monkeyp
     ]
 
 
-def test_a_unit_that_goes_with_another_is_disabled_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_advice_is_to_disable_the_parent_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As Debian's PostgreSQL: a generator ties each database to postgresql.service, which runs nothing."""
     own, generated = tmp_path / "system", tmp_path / "generator"
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", f"{own}:{generated}")
@@ -198,7 +198,7 @@ APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->a
         ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
     ],
 )
-def test_other_names_and_other_starters_of_a_unit_are_seen(
+def test_unit_aliases_and_activators_are_detected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str], name: str, told: list[str]
 ) -> None:
     with_units(tmp_path, monkeypatch, units)
@@ -219,9 +219,7 @@ def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, mon
     ]
 
 
-def test_a_stop_that_would_have_the_node_fenced_too_early_is_warned_of(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_short_stop_timeout_gives_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
     (tmp_path / "web.service").write_text("[Service]\n")
     assert sentences("primitive a systemd:web") == [
@@ -252,7 +250,7 @@ echo '</parameters></resource-agent>'
 
 
 @pytest.mark.parametrize("given", ["ip=192.0.2.1 size=1", "ipaddr=192.0.2.1 length=1"])
-def test_of_two_names_of_one_parameter_one_is_enough(tmp_path: Path, given: str) -> None:
+def test_either_alias_satisfies_a_required_parameter(tmp_path: Path, given: str) -> None:
     (tmp_path / "ocf/resource.d/own/Own").write_text(BOTH_NAMES)
     assert sentences(f"primitive d ocf:own:Own params {given}") == []
     assert sentences("primitive d ocf:own:Own params ip=192.0.2.1") == [
@@ -264,6 +262,6 @@ def test_parameters_may_come_from_the_template() -> None:
     assert sentences("rsc_template t ocf:own:Own params disk=/dev/sdb", "primitive d @t") == []
 
 
-def test_what_was_there_before_is_left_in_peace() -> None:
+def test_unchanged_resources_are_not_checked() -> None:
     base = TWO_NODES.replace('type="Dummy"', 'type="Gone"')
     assert sentences("property no-quorum-policy=stop", base=base) == []

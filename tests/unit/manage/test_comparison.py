@@ -1,4 +1,4 @@
-"""Two texts, or the configurations of two documents, side by side."""
+"""Side-by-side diffs of texts and configurations."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ BEFORE = """<cib><configuration><crm_config/><nodes/><resources><primitive id="d
 </instance_attributes></primitive></resources><constraints/></configuration></cib>"""
 
 
-def test_a_changed_secret_is_seen_but_not_shown() -> None:
+def test_changed_secret_is_detected_but_masked() -> None:
     after = BEFORE.replace('value="old"', 'value="new"')
     lines = configuration_differences(BEFORE.encode(), after.encode(), ("now", "then"))
     assert lines[2:] == [
@@ -20,7 +20,7 @@ def test_a_changed_secret_is_seen_but_not_shown() -> None:
     ]
 
 
-def test_configurations_that_say_the_same_have_no_differences() -> None:
+def test_equivalent_configurations_have_no_differences() -> None:
     after = BEFORE.replace("<constraints/>", "<constraints></constraints>")
     assert configuration_differences(BEFORE.encode(), after.encode(), ("now", "then")) == []
 

@@ -22,7 +22,7 @@ from manage.status.model import FencingState, FencingView
 from pengine.causes.incident_events import Code, Occurrence
 from pengine.explain.availability_types import Service, ServicePart
 from tests.unit.crmd.stack import cib
-from tests.unit.manage.test_real_drill import GONE, HERE, MARK, THERE, play
+from tests.unit.manage.test_live_drill import GONE, HERE, MARK, THERE, play
 from tests.unit.manage.test_replication import FIRST, SECOND
 
 FENCED = FencingView("n1", "reboot", FencingState.SUCCESS, "n2", "n2", "crmd", "pdu", "", 0)

@@ -1,4 +1,4 @@
-"""Failed attempts at a node are one line, and no trouble any more once it was fenced."""
+"""Failed fencing attempts are summarised per node and cleared by a successful attempt."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ def test_attempts_that_failed_are_one_line_and_one_finding() -> None:
     assert wrong == ["fencing of beta has failed 3 times (no reason was reported)"]
 
 
-def test_a_node_that_was_fenced_at_last_is_no_trouble_any_more() -> None:
+def test_successful_fencing_clears_the_finding() -> None:
     lines, wrong = told(action("success", 40, kind="off"), action("failed", 30), action("failed", 10, "gamma"))
     assert lines[0].endswith("(a later attempt succeeded)")
     assert wrong == ["fencing of gamma has failed (no reason was reported)"]
 
 
-def test_a_failure_after_a_success_counts_and_switching_on_is_no_fencing() -> None:
+def test_later_failure_counts_and_power_on_is_not_fencing() -> None:
     records = [action("success", 40, kind="on"), action("failed", 30), action("success", 20)]
     assert [attempts.overcome for attempts in failed_attempts(records)] == [False]

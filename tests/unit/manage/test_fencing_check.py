@@ -1,4 +1,4 @@
-"""Nodes that nothing can fence are told before they are lost."""
+"""Configuration checks report nodes that cannot be fenced."""
 
 from __future__ import annotations
 
@@ -51,11 +51,11 @@ BOTH = device("a", pcmk_host_list="NODE1 node2")
         (BOTH, level('target="node2"', "a")),
     ],
 )
-def test_where_all_can_be_fenced_nothing_is_said(devices: str, levels: str) -> None:
+def test_complete_fencing_has_no_findings(devices: str, levels: str) -> None:
     assert told(devices, levels) == []
 
 
-def test_a_node_that_no_device_names_is_told_and_so_is_the_name_that_no_node_has() -> None:
+def test_uncovered_node_and_unknown_target_are_reported() -> None:
     quoted = told(device("power", pcmk_host_list='"node1 node2"'.replace('"', "&quot;")))
     assert len(quoted) == 5, "one quote too many: two names that are none, a useless device, two nodes without one"
     (name, node) = told(device("power", pcmk_host_map="node1:1;node3:2"))
@@ -63,7 +63,7 @@ def test_a_node_that_no_device_names_is_told_and_so_is_the_name_that_no_node_has
     assert "node 'Node2': no fence device lists this node" in node
 
 
-def test_levels_that_cannot_work_are_told() -> None:
+def test_unusable_levels_are_reported() -> None:
     (stopped,) = told(BOTH + device("b", pcmk_host_list="node1"), level('target="node2"', "a,b"))
     assert "each fencing level of this node includes a device that" in stopped
     (unused,) = told(BOTH, level('target-pattern="^web"', "a"))
@@ -72,11 +72,11 @@ def test_levels_that_cannot_work_are_told() -> None:
     assert "is not a valid POSIX extended regular expression: the '[' at character 5 is not closed" in broken
 
 
-def test_without_fencing_there_is_nothing_to_tell() -> None:
+def test_disabled_fencing_has_no_findings() -> None:
     assert told(device("a", pcmk_host_list="nobody"), enabled="false") == []
 
 
-def test_health_does_not_say_that_lost_nodes_are_fenced_where_one_cannot_be() -> None:
+def test_health_does_not_pass_fencing_with_an_unfenceable_node() -> None:
     data = cib(device("power", pcmk_host_list="node1"))
     found = findings(read_status(data), verify_cib(data), [])
     assert FENCED not in [finding.text for finding in found]
@@ -102,7 +102,7 @@ KEYS = (
     ],
     ids=["fence_ipmilan", "with a plug", "with its node", "fence_apc", "fence_mpath"],
 )
-def test_a_management_board_without_its_node_would_fence_anybody(
+def test_bmc_without_a_target_node_gives_a_warning(
     agent: tuple[str, str], parameters: dict[str, str], warned: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It answers `status` whatever node is asked for. The metadata is what Debian's agents declare."""
@@ -112,7 +112,7 @@ def test_a_management_board_without_its_node_would_fence_anybody(
     assert [report.code for report in reports] == warned
 
 
-def test_a_device_that_provides_unfencing_is_not_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unfencing_device_is_not_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     declared = "<resource-agent><parameters>{}</parameters><actions>{}</actions></resource-agent>".format(*KEYS)
     monkeypatch.setattr(agents_check, "read_metadata", lambda *_: parse_metadata(declared.encode()))
     meta = '<meta_attributes id="m"><nvpair id="m1" name="provides" value="unfencing"/></meta_attributes></primitive>'
@@ -129,19 +129,19 @@ def test_a_device_that_provides_unfencing_is_not_told(monkeypatch: pytest.Monkey
         ("external/ssh", "", "relies on the node to reset itself"),
     ],
 )
-def test_a_device_that_does_not_fence_is_told(agent: str, levels: str, warning: str) -> None:
+def test_device_that_does_not_fence_is_reported(agent: str, levels: str, warning: str) -> None:
     odd = device("odd", pcmk_host_list="node1 node2", hostlist="node1 node2:VM").replace("fence_lab", agent)
     reports = told(BOTH + odd, levels)
     assert len(reports) == bool(warning), reports
     assert warning in "".join(reports)
 
 
-def test_names_that_a_classic_plugin_would_not_find_are_told() -> None:
+def test_names_that_a_heartbeat_plugin_cannot_match_are_reported() -> None:
     (report,) = told(device("host", hostlist="node1 Node2:VM").replace("fence_lab", "external/libvirt"))
     assert "receive node names in lower case" in report
 
 
-def test_a_device_that_answers_for_nobody_is_told() -> None:
+def test_device_without_targets_is_reported() -> None:
     stranger = device("spare", pcmk_host_list="node7")
     assert any(
         line.startswith("primitive 'spare': the device cannot fence any node.") for line in told(BOTH + stranger)
@@ -164,7 +164,7 @@ def counting_on_watchdogs(nodes: int, devices: str = "", levels: str = "", value
     return [report.sentence() for report in verify_cib(document.replace("</nodes>", third).encode())]
 
 
-def test_nodes_that_reset_themselves_need_no_device() -> None:
+def test_self_fencing_nodes_need_no_device() -> None:
     told = counting_on_watchdogs(3, device("power", pcmk_host_list="node1"))
     assert not [text for text in told if "no fence device lists this node" in text]
     named = device("watchdog", pcmk_host_list="node1 node2").replace("fence_lab", "fence_watchdog")
@@ -172,7 +172,7 @@ def test_nodes_that_reset_themselves_need_no_device() -> None:
     assert "node 'node3': no fence device lists this node" in third
 
 
-def test_two_nodes_can_not_rely_on_their_watchdogs() -> None:
+def test_two_nodes_cannot_rely_on_watchdogs() -> None:
     (text,) = counting_on_watchdogs(2, BOTH)
     assert "no effect with fewer than three nodes" in text
 
@@ -197,7 +197,9 @@ def for_all(*levels: str) -> str:
         (KDUMP, for_all("k"), False, True),
     ],
 )
-def test_kdump_has_to_be_first_and_not_all(devices: str, levels: str, is_late: bool, is_all: bool) -> None:
+def test_kdump_must_be_the_first_level_and_not_the_only_one(
+    devices: str, levels: str, is_late: bool, is_all: bool
+) -> None:
     said = told(devices, levels)
     assert sum("node1, Node2 would be reset while writing a crash dump" in each for each in said) == is_late
     assert sum("can be fenced only while it writes a crash dump" in each for each in said) == 2 * is_all

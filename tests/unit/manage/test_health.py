@@ -1,4 +1,4 @@
-"""`crm cluster health` names a trouble by its cause, with what mends it."""
+"""`crm cluster health` reports each problem with its cause and remedy."""
 
 from __future__ import annotations
 
@@ -32,16 +32,16 @@ def wrong(up: str, crmd: str, join: str) -> list[str]:
     return [f"{each.text}: {command(each)}" for each in findings(status, [], []) if each.level == WRONG]
 
 
-def test_a_node_that_is_heard_and_has_to_be_fenced_is_not_called_lost() -> None:
+def test_reachable_node_awaiting_fencing_is_not_reported_as_lost() -> None:
     told = wrong("true", "online", "member")
     assert "node alpha has to be fenced: db failed to stop on it: 'crm node fence alpha'" in told
 
 
-def test_a_node_that_fell_silent_is_lost() -> None:
+def test_silent_node_is_lost() -> None:
     assert "node alpha is lost and not fenced yet: 'crm node clearstate alpha'" in wrong("false", "offline", "down")
 
 
-def test_without_fencing_a_node_that_fell_silent_while_it_left_is_lost_too() -> None:
+def test_without_fencing_a_node_that_goes_silent_during_shutdown_is_lost() -> None:
     unfenced = (
         '<cluster_property_set id="o"><nvpair id="s" name="stonith-enabled" value="false"/></cluster_property_set>'
     )
@@ -82,20 +82,20 @@ NOTHING_RUNS = DB_FAILED.replace('operation="start" call-id="5"', 'operation="st
 )
 
 
-def test_a_cause_is_one_line_with_the_agents_words_and_what_waits_for_it() -> None:
+def test_one_finding_has_the_agent_error_and_the_blocked_resources() -> None:
     (line,) = [each for each in told(NOTHING_RUNS) if " is not running" in each]
     assert line.startswith("wrong: db is not running, and web waits for it: ")
     assert "its start failed on alpha: port 5432 is taken" in line
 
 
-def test_want_of_quorum_is_told_once_with_all_that_it_stops() -> None:
+def test_quorum_loss_is_reported_once_with_the_stopped_resources() -> None:
     lines = told(NOTHING_RUNS.replace('have-quorum="1"', 'have-quorum="0"').replace("INFINITY", "0"))
     assert [line for line in lines if "web" in line or "db" in line or "quorum" in line] == [
         "wrong: there is no quorum (no-quorum-policy stop), so web and db cannot run: 'heartbeat status'"
     ]
 
 
-def test_nothing_is_said_to_be_well_that_is_not() -> None:
+def test_failing_checks_are_not_reported_as_passed() -> None:
     well = told(NOTHING_RUNS, without="")
     assert not [
         line for line in well if "all enabled resources are running" in line or "no operations have failed" in line
@@ -106,7 +106,7 @@ def fenced(when: int, why: str = "stop of db failed there: it hangs") -> Fencing
     return FencingView("alpha", "reboot", FencingState.SUCCESS, "beta", "beta", "crmd", "ipmi", "", when, why=why)
 
 
-def test_why_a_node_was_fenced_is_told_for_a_day_after_it_is_back() -> None:
+def test_fencing_reason_is_shown_for_a_day_after_the_node_returns() -> None:
     now = read_status(TWO_NODES.encode()).summary.updated
 
     def about(record: FencingView) -> list[str]:
@@ -119,19 +119,19 @@ def test_why_a_node_was_fenced_is_told_for_a_day_after_it_is_back() -> None:
     assert about(fenced(now, why="")) == [], "somebody wanted it so"
 
 
-def test_a_fence_device_may_be_known_on_the_node_that_was_lost_and_on_the_next() -> None:
+def test_fence_device_on_a_lost_node_is_not_multiply_active() -> None:
     lost = TWO_NODES.replace('in_ccm="true" crmd="online" join="member"', 'in_ccm="false" crmd="offline" join="down"')
     assert not [
         line for line in told(lost.replace('"false"/>', '"true"/>', 1)) if "must be active on only one node" in line
     ]
 
 
-def test_a_finding_says_what_it_is_about_for_programs_too() -> None:
+def test_finding_has_structured_resource_and_node_fields() -> None:
     found = findings(read_status(STATE.format(up="true", crmd="online", join="member").encode()), [], [])
     assert {(each.resources, each.node) for each in found if each.level == WRONG} >= {(("f",), ""), ((), "alpha")}
 
 
-def test_what_is_waited_for_is_told_with_what_can_t_start_before() -> None:
+def test_pending_action_is_reported_with_the_starts_that_it_blocks() -> None:
     data = TWO_NODES.encode()
     status = read_status(data)
     status.activity = ["alpha: stopping vip (20 s, at most 1 min)"]
@@ -143,7 +143,7 @@ def test_what_is_waited_for_is_told_with_what_can_t_start_before() -> None:
     )
 
 
-def test_a_cluster_that_has_no_dc_yet_has_not_lost_all_its_nodes() -> None:
+def test_nodes_are_not_reported_as_lost_before_a_dc_is_elected() -> None:
     status = read_status(STATE.format(up="false", crmd="offline", join="down").encode())
     ControllerStatus(["Waiting for the controller of alpha."], []).merge_into(status)
     sentences = [each.text for each in findings(status, [], [])]
@@ -152,7 +152,7 @@ def test_a_cluster_that_has_no_dc_yet_has_not_lost_all_its_nodes() -> None:
     assert not [text for text in sentences if "lost" in text or "is not running" in text]
 
 
-def test_what_could_not_be_stopped_is_one_line_also_where_it_was_to_be_stopped() -> None:
+def test_failed_stop_is_one_finding_even_for_a_disabled_resource() -> None:
     stop = (
         '<lrm_rsc_op id="vip_last_failure_0" operation_key="vip_stop_0" operation="stop" call-id="9" rc-code="1" '
         'op-status="0" interval="0" transition-key="5:1:0:x" transition-magic="0:1;5:1:0:x" '
@@ -168,7 +168,7 @@ def test_what_could_not_be_stopped_is_one_line_also_where_it_was_to_be_stopped()
 STOPPED = '<meta_attributes id="site-m"><nvpair id="site-r" name="target-role" value="Stopped"/></meta_attributes>'
 
 
-def test_what_fails_every_few_seconds_needs_somebody_now() -> None:
+def test_frequent_failures_are_critical() -> None:
     now = int(time.time())
     often = TWO_NODES.replace(
         'name="fail-count-vip#monitor_10000" value="1"', 'name="fail-count-vip#monitor_10000" value="7"'
@@ -182,7 +182,7 @@ def test_what_fails_every_few_seconds_needs_somebody_now() -> None:
         assert f"{line}: 'crm resource failures vip'" in told(document)
 
 
-def test_nothing_is_called_well_that_nobody_watches() -> None:
+def test_unmonitored_resources_are_not_reported_as_healthy() -> None:
     off = '<nvpair id="mm" name="maintenance-mode" value="true"/><nvpair id="o2"'
     lines = told(TWO_NODES.replace('<nvpair id="o2"', off), without="")
     assert not [line for line in lines if "no operations have failed" in line or "all enabled resources" in line]
@@ -195,7 +195,7 @@ def test_a_resource_in_maintenance_is_not_called_unmanaged() -> None:
     assert "risk: web is in maintenance: it is not monitored or recovered: 'crm maintenance off web'" in lines
 
 
-def test_a_group_that_is_left_alone_is_one_line() -> None:
+def test_unmanaged_group_is_one_finding() -> None:
     for name, value, line in (
         ("maintenance", "true", "site is in maintenance: it is not monitored or recovered: 'crm maintenance off site'"),
         (
@@ -209,7 +209,7 @@ def test_a_group_that_is_left_alone_is_one_line() -> None:
         assert [each for each in lines if "not monitored" in each or "unmanaged" in each] == [f"risk: {line}"]
 
 
-def test_an_agent_that_is_missing_on_all_other_nodes_is_told_before_it_is_needed() -> None:
+def test_agent_missing_on_all_failover_nodes_is_reported() -> None:
     probe = (
         '<node_state id="beta" uname="beta" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="beta">'
         '<lrm_resources><lrm_resource id="web" class="ocf" provider="heartbeat" type="Dummy">'

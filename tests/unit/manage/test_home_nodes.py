@@ -1,4 +1,4 @@
-"""The classic shares of a node: what prefers it, and what does not."""
+"""Heartbeat's local and foreign resources are derived from their preferred nodes."""
 
 from __future__ import annotations
 
@@ -52,19 +52,19 @@ def preferred(copy: WorkingCopy) -> dict[str, str]:
     ("share", "moved"),
     [("all", {"mail": "n2", "files": "n2"}), ("local", {"mail": "n2", "files": "n1"}), ("foreign", {"files": "n2"})],
 )
-def test_a_node_gives_away_what_is_its_own_or_what_is_not(share: Share, moved: dict[str, str]) -> None:
+def test_node_hands_over_local_or_foreign_resources(share: Share, moved: dict[str, str]) -> None:
     copy = cluster({"mail": "n1", "files": "n1"})
     give_away(copy, share, "n1")
     assert preferred(copy) == moved
 
 
-def test_what_has_no_home_elsewhere_goes_to_the_next_node_that_can_run_it() -> None:
+def test_resource_without_another_preferred_node_goes_to_an_eligible_node() -> None:
     copy = cluster({"mail": "n1"}, standby="n2")
     assert give_away(copy, "all", "n1") == ["mail"]
     assert preferred(copy)["mail"] == "n3"
 
 
-def test_a_node_takes_back_what_runs_away_from_home() -> None:
+def test_node_takes_back_its_local_resources() -> None:
     copy = cluster({"mail": "n2", "files": "n2"})
     assert take_over(copy, "foreign", "n1") == ["mail"]
     assert take_over(cluster({"mail": "n2", "files": "n2"}), "all", "n1") == ["mail", "files"]
@@ -72,7 +72,7 @@ def test_a_node_takes_back_what_runs_away_from_home() -> None:
         take_over(cluster({"mail": "n2"}, standby="n1"), "all", "n1")
 
 
-def test_which_share_a_node_has() -> None:
+def test_node_reports_whether_it_runs_local_or_foreign_resources() -> None:
     at_home = {"mail": "n1", "files": "n2"}
     assert [held(cluster(at_home), node) for node in ("n1", "n2")] == ["local", "local"]
     both = cluster({"mail": "n1", "files": "n1"}, off="n2")

@@ -1,4 +1,4 @@
-"""keepalived.conf becomes a configuration that decides as VRRP does; what can't be taken is refused with its place."""
+"""An imported keepalived.conf places addresses as VRRP does. Unsupported input is rejected with its position."""
 
 import random
 import re
@@ -93,7 +93,7 @@ def elected(priorities, weight, reverse, good, preempts, now) -> set[str]:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_the_group_is_where_vrrp_would_have_the_addresses(seed):
+def test_group_placement_matches_vrrp(seed):
     chance = random.Random(seed)
     nodes = ("n1", "n2", "n3")[: chance.choice((2, 3))]
     priorities = {node: chance.choice((100, 100, 101, 102, 150)) for node in nodes}
@@ -109,13 +109,13 @@ def test_the_group_is_where_vrrp_would_have_the_addresses(seed):
         assert found in elected(priorities, weight, reverse, good, preempts, now), (good, now)
 
 
-def test_a_node_without_its_link_or_whose_check_has_not_answered_gets_nothing():
+def test_node_with_a_down_link_or_pending_check_gets_no_address():
     _, copy = imported(instance("priority 150"), instance("priority 100"))
     assert [where(copy, {"n1": {"link-eth0": link}, "n2": {}}, "n2") for link in (1, 0, None)] == ["n1", "n2", "n2"]
     assert "track-link-eth0" not in parameters(instance("dont_track_primary"))
 
 
-def test_with_nopreempt_on_the_better_node_alone_a_weight_moves_the_addresses_for_good():
+def test_nopreempt_on_the_preferred_node_prevents_failback_after_a_weight_change():
     check = script("weight -60")
     _, copy = imported(check + instance("priority 150", "nopreempt", TRACKS), check + instance(TRACKS))
     well, ill = {"check": 1}, {"check": 0}
@@ -133,7 +133,7 @@ def test_preempt_delay_holds_back_a_node_that_returns_but_not_the_last_one():
     assert where(copy, {"n1": {"up-for-30s": 0}}) == "n1"
 
 
-def test_the_number_in_a_tracked_file_counts_with_its_weight_and_can_be_a_fault():
+def test_track_file_value_is_weighted_and_can_signal_a_fault():
     file = "track_file load {\n file /run/load\n weight -10\n}\n"
     texts = [file + instance(f"priority {priority}", "track_file { load }") for priority in (120, 100)]
     _, copy = imported(*texts)
@@ -146,7 +146,7 @@ def test_the_number_in_a_tracked_file_counts_with_its_weight_and_can_be_a_fault(
     ("lines", "moves"),
     [(("state MASTER", "priority 150", "nopreempt"), "n1"), (("state MASTER",), "n1"), (("nopreempt",), "n2")],
 )
-def test_nopreempt_and_a_missing_priority_mean_what_they_do_beside_the_state(lines, moves):
+def test_nopreempt_and_default_priority_depend_on_the_initial_state(lines, moves):
     _, copy = imported(instance(*lines), instance("priority 99", "nopreempt"))
     assert where(copy, {"n1": {}, "n2": {}}, "n2") == moves
 
@@ -164,12 +164,12 @@ def test_weights_that_keepalived_ignores_are_ignored_and_named():
     ]
 
 
-def test_a_condition_about_one_node_does_not_count_in_the_file_of_another():
+def test_node_condition_does_not_apply_to_other_nodes():
     text = instance("@n1 priority 150")
     assert "location web-on-n2 web 10000: n2" in imported(text, text)[0].lines
 
 
-def test_a_node_without_a_file_has_nothing_and_one_file_is_that_of_all():
+def test_node_without_a_file_is_excluded_and_a_single_file_applies_to_all():
     nodes = ("n1", "n2", "n3")
     assert where(imported(instance(), instance(), nodes=nodes)[1], {"n3": {}}) == ""
     _, copy = imported(instance("state MASTER", "priority 100"), nodes=nodes)
@@ -188,7 +188,7 @@ def test_a_node_without_a_file_has_nothing_and_one_file_is_that_of_all():
         (Source("a", instance("@low priority 100", "@high priority 150").encode()), None),
     ],
 )  # fmt: skip
-def test_files_find_their_nodes(first, second):
+def test_files_are_matched_to_nodes(first, second):
     proposal = propose([first, *filter(None, [second])], WorkingCopy.from_bytes(cib().encode()))
     assert "location web-on-n2 web 15000: n2" in proposal.lines
 
@@ -204,14 +204,14 @@ def test_instances_with_equal_priorities_start_on_one_node_and_stay_where_they_a
 # -- what moves
 
 
-def test_what_differs_between_the_machines_is_chosen_by_rules():
+def test_per_node_differences_become_rules():
     proposal, _ = imported(instance(), instance(name="other").replace("eth0", "ens3"))
     (line,) = (line for line in proposal.lines if line.startswith("primitive ip-"))
     assert "params 2: rule #uname eq n2 nic=ens3 params 1: ip=192.0.2.10 cidr_netmask=24 nic=eth0 op " in line
     assert "location cl-track-link-ens3-nodes cl-track-link-ens3 rule -inf: #uname ne n2" in proposal.lines
 
 
-def test_addresses_keep_their_options_and_a_hardware_address_moves_only_with_use_vmac():
+def test_address_options_are_kept_and_the_mac_moves_only_with_use_vmac():
     addresses = "192.0.2.10 label eth0:web\n198.51.100.1/255.255.255.0 dev eth1 brd + noprefixroute\n2001:DB8::1"
     found = parameters(instance(address=addresses))
     assert found["ip-192.0.2.10"] == {"ip": "192.0.2.10", "cidr_netmask": "32", "nic": "eth0", "iflabel": "web"}
@@ -236,7 +236,7 @@ def test_addresses_keep_their_options_and_a_hardware_address_moves_only_with_use
         ("table 7 default dev eth1 inet6", "inet6 default table 7 dev eth1"),
     ],
 )  # fmt: skip
-def test_routes_are_put_in_the_words_of_ip(theirs, ours):
+def test_routes_are_converted_to_ip_syntax(theirs, ours):
     assert parameters(instance(f"virtual_routes {{ {theirs} }}"))["routing-web"] == {"routes": ours}
 
 
@@ -260,7 +260,7 @@ def test_rules_get_the_preferences_that_keepalived_gives():
         ("</dev/tcp/127.0.0.1/80", "/bin/bash -c '</dev/tcp/127.0.0.1/80'"),
     ],
 )
-def test_scripts_keep_their_words_and_get_a_shell_only_for_its_signs(theirs, ours):
+def test_scripts_keep_arguments_and_use_a_shell_only_for_metacharacters(theirs, ours):
     text = "global_defs { script_user nobody nogroup }\n" + script("interval 3", "fall 2", command=theirs)
     assert parameters(text + instance(TRACKS))["track-check"] == {
         "name": "check", "script": ours, "timeout": "3", "user": "nobody", "group": "nogroup", "fall": "2"
@@ -299,7 +299,7 @@ CALLERS = {
 
 
 @pytest.mark.parametrize("caller", CALLERS)
-def test_whatever_calls_a_script_that_ends_keepalived_it_is_found(tmp_path, caller):
+def test_script_that_stops_keepalived_is_detected_for_every_caller(tmp_path, caller):
     (tmp_path / "down.sh").write_text("pkill keepalived\n")
     proposal, _ = imported(CALLERS[caller](f"/bin/sh {tmp_path}/down.sh"))
     own = {Requirement("localhost", each.test, each.otherwise) for each in proposal.requirements if ".sh" in each.test}
@@ -318,20 +318,20 @@ def test_checks_that_keepalived_never_ran_are_not_run_and_are_named():
     assert "track-link-eth0" not in parameters(instance("dont_track_primary", "track_interface { eth0 }"))
 
 
-def test_no_weight_outbids_the_owner_of_the_addresses():
+def test_address_owner_outranks_every_weight():
     check = script("weight 20")
     _, copy = imported(check + instance("priority 255", TRACKS), check + instance("priority 254", TRACKS))
     assert where(copy, {"n1": {}, "n2": {"check": 1}}, "n2") == "n1"
 
 
 @pytest.mark.parametrize(("line", "waits"), [("", False), ("strict_mode off", True)])
-def test_strict_mode_knows_no_preempt_delay(line, waits):
+def test_strict_mode_ignores_preempt_delay(line, waits):
     text = "global_defs { vrrp_strict }\n" + instance("@n1 priority 150", "preempt_delay 30", line)
     assert ("track-up-for-30s" in parameters(text)) is waits
 
 
 @pytest.mark.parametrize(("peers", "is_told"), [("10.0.0.2", False), ("10.0.0.1\n10.0.0.2", False), ("a\nb", True)])
-def test_a_peer_that_is_no_node_is_told(peers, is_told):
+def test_peer_outside_the_cluster_is_reported(peers, is_told):
     proposal, _ = imported(instance("unicast_src_ip 10.0.0.1", f"unicast_peer {{\n{peers}\n}}"))
     assert ("more peers than nodes" in said(proposal, Verdict.TO_DO)) is is_told
 
@@ -345,7 +345,7 @@ def test_passwords_of_scripts_are_neither_in_the_preview_nor_in_a_refusal(tmp_pa
         assert ("hush" in ran.out + ran.err, "-p******" in ran.out + ran.err) == (False, True)
 
 
-def test_one_file_of_virtual_servers_serves_all_nodes_and_a_stop_takes_only_its_own():
+def test_virtual_server_file_is_shared_and_stop_removes_only_its_own_servers():
     def own(name, port):
         servers = f"virtual_server 192.0.2.10 80 {{\n}}\nvirtual_server 192.0.2.10 {port} {{\n}}\n"
         return f"global_defs {{\nrouter_id {name}\nlvs_flush_on_stop\n}}\n" + instance() + servers
@@ -368,7 +368,7 @@ def test_one_program_for_notify_scripts_serves_all_nodes(tmp_path):
     assert told == ["INSTANCE web BACKUP 120\n", "INSTANCE web BACKUP 90\n", ""]
 
 
-def test_the_program_for_notify_scripts_tells_each_new_state_once(tmp_path):
+def test_notify_wrapper_reports_each_new_state_once(tmp_path):
     told = f'"/bin/sh -c \'echo \\"$@\\" >>{tmp_path}/told\' sh'
     text = instance("priority 120", f"notify {told} 'a;b'\" root", f'notify_fault {told} fault" root')
     program = imported(text)[0].files[0].text.replace("/run/resource-agents", "/run").replace("/run/", f"{tmp_path}/")
@@ -430,13 +430,13 @@ SYNC = "vrrp_sync_group all {\n group { web }\n sync_group_tracking_weight\n tra
     ],
     ids=range(12),
 )
-def test_of_what_is_said_twice_the_same_counts_as_in_keepalived(text, ignored):
+def test_duplicate_directives_resolve_as_in_keepalived(text, ignored):
     """Source: the log of keepalived 2.2.7."""
     twice, once = imported(text % ignored)[0], imported(text % "")[0]
     assert (twice.lines, twice.files) == (once.lines, once.files)
 
 
-def test_the_vmac_of_another_instance_is_tracked_by_the_link_below_it():
+def test_vmac_of_another_instance_is_tracked_by_its_parent_interface():
     outer = instance("use_vmac", name="outer", address="198.51.100.1", number=7).replace("eth0", "eth1")
     _, copy = imported(outer + instance("state MASTER", "priority 100", "track_interface { vrrp.7 }"))
     assert [where(copy, {"n1": {"link-eth1": link}, "n2": {"link-eth1": 1}}) for link in (1, 0)] == ["n1", "n2"]
@@ -454,7 +454,7 @@ def test_the_first_advertised_address_decides_the_family():
     assert re.findall(r"(\S+) is added; keepalived", said(imported(text, text)[0], Verdict.DIFFERS)) == ["fd00::1"] * 2
 
 
-def test_a_sync_group_that_keepalived_ignored_is_named_and_costs_no_check():
+def test_ignored_sync_group_is_reported_and_keeps_its_checks():
     proposal, copy = imported(script("weight -5") + "vrrp_sync_group all { web }\n" + instance(TRACKS))
     assert "ignored members outside 'group { }'" in said(proposal, Verdict.DIFFERS)
     assert where(copy, {"n1": {"check": 0}, "n2": {"check": 1}}, "n1", "all") == "n2"
@@ -467,7 +467,7 @@ def test_preferences_are_counted_by_family_and_with_those_of_static_rules():
 
 
 @pytest.mark.parametrize(("command", "lacks"), [("test -e /run/up", 0), ("ls /run/up", 0), ("exit 1", 1), ("/no/x", 1)])
-def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(command, lacks):
+def test_path_lookup_takes_precedence_over_shell_builtins(command, lacks):
     wanted = imported(CALLERS["check"](command))[0].requirements
     own = {
         Requirement("localhost", each.test, each.otherwise)
@@ -477,7 +477,7 @@ def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(co
     assert len(apply.unmet_requirements(list(own))) == lacks
 
 
-def test_no_other_check_is_lost_for_the_word_keepalived_in_it():
+def test_checks_that_merely_mention_keepalived_are_kept():
     check = CALLERS["check"]
     for command in ("mysqladmin -u keepalived ping", "pg_isready -U keepalived -d keepalived"):
         assert parameters(check(command))["track-check"]["script"] == command
@@ -507,11 +507,11 @@ def lines(text: str, name: str = "k.conf") -> list[str]:
         ("~LST({A, B}, {1,2},{3}) ~LST(C, x) ${A}.${B}.${C}", ["1.2.x", "3..x"]),
     ],
 )  # fmt: skip
-def test_remarks_parameters_conditions_and_sequences(text, read):
+def test_comments_parameters_conditions_and_sequences(text, read):
     assert lines(text) == read
 
 
-def test_includes_are_looked_for_beside_the_copy(tmp_path):
+def test_includes_are_resolved_next_to_the_copied_file(tmp_path):
     (tmp_path / "conf.d").mkdir()
     for name, text in {
         "conf.d/b.conf": "b\ninclude ../c",
@@ -531,7 +531,7 @@ def test_includes_are_looked_for_beside_the_copy(tmp_path):
         lines("include loop", main)
 
 
-def test_a_copy_says_that_what_it_includes_from_elsewhere_is_of_this_machine(tmp_path):
+def test_includes_read_from_the_local_machine_are_reported(tmp_path):
     (tmp_path / "priority").write_text("priority 150")
     proposal, _ = imported(instance(), instance(f"include {tmp_path}/priority"))
     assert f"n2.conf:4: {tmp_path}/priority was read from this machine" in said(proposal, Verdict.TO_DO)
@@ -547,7 +547,7 @@ WHOLE = "! für alle\n" + script("weight 2") + instance("priority 150", TRACKS, 
      WHOLE.replace(" ", "\t").encode(), WHOLE.replace(" ", "\xa0").encode(), WHOLE.replace("\n  }", " }").encode()],
     ids=range(10),
 )  # fmt: skip
-def test_other_ways_to_save_a_file_give_the_same(data):
+def test_alternative_file_encodings_give_the_same_result(data):
     assert imported(data)[0].lines == imported(WHOLE)[0].lines
 
 
@@ -581,7 +581,7 @@ def test_other_ways_to_save_a_file_give_the_same(data):
     ],
     ids=range(21),
 )
-def test_what_cannot_be_taken_is_refused_with_its_place(texts, cause):
+def test_unsupported_input_is_rejected_with_its_position(texts, cause):
     with pytest.raises(NotImported, match=cause):
         imported(*texts)
 
@@ -592,7 +592,7 @@ def test_a_sequence_without_end_is_refused(monkeypatch):
         lines("~SEQ(A, 999999999) ~SEQ(B, 999999999) x")
 
 
-def test_a_damaged_file_is_taken_whole_or_refused():
+def test_damaged_file_is_fully_imported_or_rejected():
     more = ("use_vmac", "virtual_routes { 10.0.0.0/8 via 192.0.2.1 }", "virtual_rules { from 10.0.0.1 table 1 }")
     text = "$P=7\n" + script("weight 2", "user root") + instance("priority $P", TRACKS, "notify /bin/tell", *more)
     text += "vrrp_sync_group all {\n group { web }\n}\nvirtual_server 192.0.2.10 80 {\n lb_algo rr\n}\n"
@@ -630,7 +630,7 @@ def test_a_damaged_file_is_taken_whole_or_refused():
     assert outcomes == {"taken", "refused"}
 
 
-def test_a_placeholder_is_refused_in_quotes_and_as_an_interface_but_a_format_of_docker_is_none():
+def test_template_placeholders_are_rejected_but_docker_formats_are_accepted():
     for line in ('notify "/bin/tell {{ vip }}"', 'notify "<%= @dir %>/tell"', "interface <nic>", "interface %NIC%"):
         with pytest.raises(NotImported, match=r"n1.conf:4: .*(a template|a network interface)"):
             imported(instance(line))
@@ -674,7 +674,7 @@ def test_a_second_import_is_refused_and_another_file_gets_ids_of_its_own(files):
     assert [each.parameters["name"] for each in found if each.type == "track"] == ["link-eth0", "link-eth0-2"]
 
 
-def test_fencing_is_switched_off_only_in_a_cluster_that_has_nothing_yet(files):
+def test_fencing_is_disabled_only_in_an_empty_cluster(files):
     path, command = files
     assert "stonith-enabled=false" in run(path, f"{command} --dry-run").out
     run(path, "configure primitive power stonith:fence_ipmilan pcmk_host_list='n1 n2'", force=True)
@@ -692,7 +692,7 @@ def test_pending_changes_are_neither_committed_nor_dropped(files):
     )
 
 
-def test_the_preview_shows_what_sudo_is_to_allow_and_no_password() -> None:
+def test_preview_shows_sudo_rules_and_masks_passwords() -> None:
     preview = format_preview_notes(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
     assert 'hacluster ALL = (root) NOPASSWD: /etc/keepalived/notify-web ""' in preview
     assert "hidden" not in preview

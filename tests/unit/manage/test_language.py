@@ -1,4 +1,4 @@
-"""Configuration lines to objects to XML and back."""
+"""Conversion between crm syntax, configuration objects and XML."""
 
 from __future__ import annotations
 
@@ -67,13 +67,13 @@ ROUND_TRIP = (
 
 
 @pytest.mark.parametrize("text", ROUND_TRIP)
-def test_what_show_prints_is_read_as_the_same_object_and_printed_again_the_same(text: str) -> None:
+def test_show_output_round_trips(text: str) -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.put(parse_line(text.replace("\\\n", " ")))
     assert text_of(copy, select(copy, []), obscure=()) == text + "\n"
 
 
-def test_ids_are_made_from_what_they_belong_to() -> None:
+def test_ids_are_derived_from_the_parent() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.enter("primitive p IPaddr2 ip=192.0.2.1 op monitor interval=10s OCF_CHECK_LEVEL=10 meta target-role=Stopped")
     text = to_line(copy.cib)
@@ -93,7 +93,7 @@ def test_a_second_set_of_a_kind_gets_a_number() -> None:
     assert 'id="p-instance_attributes-0"' in to_line(copy.cib)
 
 
-def test_what_the_language_cannot_say_is_shown_as_xml_and_loads_again() -> None:
+def test_objects_without_crm_syntax_round_trip_as_xml() -> None:
     element = '<rsc_order id="o" first="a" then="b" require-all="false"/>'
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.enter(f"xml '{element}'")
@@ -130,20 +130,20 @@ def test_a_quoted_word_is_read_back_as_itself() -> None:
         assert [w.text for w in split_words(quote(word))] == [word]
 
 
-def test_an_open_quotation_is_refused_with_its_place() -> None:
+def test_unclosed_quote_is_rejected_with_its_position() -> None:
     with pytest.raises(UnbalancedQuote) as caught:
         split_words('primitive p Dummy fake="x')
     assert caught.value.column == 23
 
 
-def test_the_grammar_tells_what_may_follow() -> None:
+def test_grammar_lists_the_expected_tokens() -> None:
     after_resource = expectation(split_words("location l web"))
     assert after_resource is not None
     assert {"SCORE", "RULE", "ROLE_SETTING"} <= set(after_resource.terminals)
     assert expectation(split_words("location l web frob")) is None
 
 
-def test_the_caret_stands_under_the_word() -> None:
+def test_caret_marks_the_offending_word() -> None:
     with pytest.raises(LanguageError) as caught:
         parse_line("order o Sometimes: a b")
     line, caret = caught.value.pointer()
@@ -151,7 +151,7 @@ def test_the_caret_stands_under_the_word() -> None:
     assert caret.count("^") == len("Sometimes:")
 
 
-def test_the_parse_tables_are_kept_for_the_next_run_and_not_read_where_others_could_write(tmp_path: Path) -> None:
+def test_parser_tables_are_cached_only_in_a_private_location(tmp_path: Path) -> None:
     grammar = "start: WORD\n%declare WORD\n"
     assert Parser(load_tables(grammar, ("start",), str(tmp_path / "crm")), "start").accepts() == ["WORD"]
     (kept,) = (tmp_path / "crm").iterdir()
@@ -174,7 +174,7 @@ def test_the_parse_tables_are_kept_for_the_next_run_and_not_read_where_others_co
         ("primitive p Dummy op monitor interval=1s interval=2s", "interval=2s"),
     ],
 )
-def test_of_a_name_that_stands_twice_the_last_counts(line: str, kept: str) -> None:
+def test_last_duplicate_name_wins(line: str, kept: str) -> None:
     name = kept.partition("=")[0]
     written = write(parse_line(line))
     assert kept in written

@@ -1,8 +1,7 @@
-"""What is below the shell and the tools can be used by a program that is neither, such as a web console.
+"""The management library does not use its process's arguments, environment or standard streams.
 
-So it takes nothing from the process that a caller could not give otherwise: no arguments, no environment, no standard
-streams. What is the same for a whole process is asked of those who know it: its time zone (`pengine.local_timezone`),
-the node's directories and limits (`ipc`).
+This lets other programs, such as the console, call it. The time zone comes from `pengine.local_timezone`, and the
+node's directories and limits come from `ipc`.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ def taken(tree: ast.AST) -> Iterator[str]:
                 yield name
 
 
-def test_the_library_takes_nothing_from_the_process_of_its_caller() -> None:
+def test_library_uses_no_process_globals() -> None:
     found = {
         f"{path.relative_to(ROOT)}: {what}"
         for path in library()
@@ -55,5 +54,5 @@ def test_the_library_takes_nothing_from_the_process_of_its_caller() -> None:
 
 
 @pytest.mark.parametrize("line", ["sys.stdout.write(x)", "from os import environ", "print(x)", "os.getenv(x)"])
-def test_each_way_to_take_something_is_seen(line: str) -> None:
+def test_each_use_of_a_process_global_is_detected(line: str) -> None:
     assert list(taken(ast.parse(line)))

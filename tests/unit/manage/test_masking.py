@@ -1,4 +1,4 @@
-"""A secret is masked alike on every way out of the configuration."""
+"""Secrets are masked in every output format."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ WAYS_OUT: dict[str, Callable[[WorkingCopy], str]] = {
 
 
 @pytest.mark.parametrize("way", WAYS_OUT)
-def test_a_secret_is_masked_on_every_way_out(way: str) -> None:
+def test_secret_is_masked_in_every_output(way: str) -> None:
     pairs = "".join(f'<nvpair id="s-{name}" name="{name}" value="hidden"/>' for name in NAMES)
     ip = '<nvpair id="vip-instance_attributes-ip"'
     shown = WAYS_OUT[way](WorkingCopy.from_bytes(TWO_NODES.replace(ip, pairs + ip).encode()))
@@ -53,7 +53,7 @@ def test_a_secret_is_masked_on_every_way_out(way: str) -> None:
         "check --password hush",
     ],
 )
-def test_a_password_inside_of_a_value_is_shown_nowhere_and_outlives_a_load_of_what_was_shown(tmp_path, value):
+def test_embedded_password_is_masked_and_survives_a_reload(tmp_path, value):
     (path := tmp_path / "cib.xml").write_text(TWO_NODES)
     assert not run(path, f'configure primitive share Dummy params fake="{value}"').failed
     lines = run(path, "configure show share").out

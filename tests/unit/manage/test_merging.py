@@ -1,4 +1,4 @@
-"""Two people change one configuration: what each has changed holds, and what contradicts is named."""
+"""Concurrent configuration changes are merged, and conflicts are reported."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def both(yours: WorkingCopy, theirs: WorkingCopy) -> tuple[str, list[str]]:
         (["-first"], ["set a.fake 2"], ["fake=2"]),
     ],
 )
-def test_changes_of_different_parts_both_hold(yours: list[str], theirs: list[str], results: list[str]) -> None:
+def test_independent_changes_are_both_kept(yours: list[str], theirs: list[str], results: list[str]) -> None:
     for one, other in ((yours, theirs), (theirs, yours)):
         text, clashes = both(changed(*one), changed(*other))
         assert clashes == []
@@ -93,7 +93,7 @@ def test_changes_of_different_parts_both_hold(yours: list[str], theirs: list[str
         (["primitive new Dummy"], ["primitive new Stateful"], "primitive new"),
     ],
 )
-def test_what_contradicts_stays_as_it_is_in_force(yours: list[str], theirs: list[str], name: str) -> None:
+def test_conflict_keeps_the_live_value(yours: list[str], theirs: list[str], name: str) -> None:
     others = changed(*theirs)
     text, clashes = both(changed(*yours), others)
     assert len(clashes) == 1

@@ -1,4 +1,4 @@
-"""What people hear of a change before anybody has read the status again."""
+"""Notifications are derived from CIB changes without rereading the status."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def with_attribute(name: str, value: str) -> str:
     return WELL.replace("<cib ", BY_BOB).replace(f"{WEB}/>", f"{WEB}>{inside}</primitive>")
 
 
-def test_a_failure_is_told_once_with_the_words_of_its_agent() -> None:
+def test_failure_is_reported_once_with_the_agent_message() -> None:
     first, second = told(SICK)
     assert first.text == "start of web failed on n1: can't mount /dev/vg/web: no such device"
     assert (first.level, first.resource, first.node, first.at, second.node) == ("wrong", "web", "n1", 7, "n2")
@@ -65,15 +65,15 @@ def test_a_failure_is_told_once_with_the_words_of_its_agent() -> None:
         ),
     ],
 )
-def test_what_somebody_did_is_told_with_his_name(document: str, text: str) -> None:
+def test_user_change_is_reported_with_the_user_name(document: str, text: str) -> None:
     assert [(each.user, each.text) for each in told(document)] == [("bob", text)]
 
 
-def test_what_the_cluster_writes_by_itself_is_no_news() -> None:
+def test_internal_writes_cause_no_notification() -> None:
     assert told(with_attribute("priority", "5").replace('"crm"', '"crmd"')) == []
 
 
-def test_a_node_that_is_lost_is_another_thing_than_one_that_has_left() -> None:
+def test_lost_node_is_distinguished_from_a_clean_shutdown() -> None:
     lost = WELL.replace('uname="n2" in_ccm="true"', 'uname="n2" in_ccm="false"')
     assert [(each.text, each.level) for each in told(lost)] == [("n2 is lost", "wrong")]
     left = WELL.replace('uname="n2" in_ccm="true" crmd="online" join="member" expected="member"',
@@ -81,7 +81,7 @@ def test_a_node_that_is_lost_is_another_thing_than_one_that_has_left() -> None:
     assert [(each.text, each.level) for each in told(left)] == [("n2 has left", "risk")]
 
 
-def test_news_go_on_where_a_reader_was_and_are_old_after_a_while() -> None:
+def test_notifications_resume_from_a_cursor_and_expire() -> None:
     recent = RecentEvents()
     patch, recent.names = patch_to(SICK)
     recent.record_patch(patch, 7)

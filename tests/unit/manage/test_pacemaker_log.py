@@ -1,4 +1,4 @@
-"""Logs of Pacemaker, as its reports have them."""
+"""Parsing of the Pacemaker logs in a cluster report."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FAILED = "Result of start operation for web on n2: error (no disk) | graph actio
         f"2026-03-01T10:00:01.123456+01:00 n2 pacemaker-controld[1234]:  error: {FAILED}",
     ],
 )
-def test_a_failure_is_told_with_its_resource(line: str) -> None:
+def test_failure_event_names_its_resource(line: str) -> None:
     entry = read_entry(5, "n2", line)
     assert (entry.process, entry.level, entry.text) == ("pacemaker-controld", "error", FAILED)
     (one,) = build_timeline("n2", [entry], lambda: ())

@@ -1,4 +1,4 @@
-"""A report as other packers than ours write it."""
+"""Reading report archives that other programs compressed."""
 
 import gzip
 import io
@@ -7,7 +7,7 @@ import tarfile
 from manage.history.log_locations import unpack
 
 
-def test_an_extra_field_in_the_header_of_gzip_is_passed_over(tmp_path):
+def test_extra_gzip_header_field_is_skipped(tmp_path):
     (tmp_path / "log").write_text("a line\n")
     plain = io.BytesIO()
     with tarfile.open(fileobj=plain, mode="w") as archive:

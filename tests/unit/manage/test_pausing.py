@@ -1,4 +1,4 @@
-"""A restart that nobody has to end."""
+"""A pause stops a resource temporarily and expires automatically."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the shell says the cluster would do, and when a date in the configuration is meant."""
+"""The shell's preview of cluster actions, its status display and its interpretation of dates."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_a_date_without_an_offset_is_local_time(monkeypatch: pytest.MonkeyPatch,
     assert ("will start db on alpha" in plan) is starts
 
 
-def test_a_failed_probe_is_told_once_though_it_is_recorded_twice() -> None:
+def test_failed_probe_recorded_twice_is_shown_once() -> None:
     operations = "".join(
         f'<lrm_rsc_op id="db_{name}_0" operation_key="db_monitor_0" operation="monitor" call-id="9" rc-code="1" '
         'op-status="4" interval="0" transition-key="4:1:7:x" transition-magic="4:1;4:1:7:x" '
@@ -43,7 +43,7 @@ def test_a_failed_probe_is_told_once_though_it_is_recorded_twice() -> None:
     assert [failure.key for failure in status.failures].count("db_monitor_0") == 1
 
 
-def test_a_probe_that_finds_no_agent_is_told_at_the_resource_and_not_as_a_failure() -> None:
+def test_missing_agent_is_shown_on_the_resource_and_not_as_a_failure() -> None:
     operation = (
         '<lrm_rsc_op id="db_last_0" operation_key="db_monitor_0" operation="monitor" call-id="9" rc-code="5" '
         'op-status="0" interval="0" transition-key="4:1:7:x" transition-magic="0:5;4:1:7:x"/>'
@@ -56,7 +56,7 @@ def test_a_probe_that_finds_no_agent_is_told_at_the_resource_and_not_as_a_failur
     assert {text for p in found for text in p.probe_failures.values()} == {"Not installed"}
 
 
-def test_nodes_of_different_feature_sets_are_told_as_a_mixed_version() -> None:
+def test_different_feature_sets_are_shown_as_mixed_versions() -> None:
     def with_feature_set(name: str, feature_set: str) -> str:
         pair = f'<nvpair id="f-{name}" name="#feature-set" value="{feature_set}"/>'
         inside = f'<instance_attributes id="t-{name}">{pair}</instance_attributes>'
@@ -71,7 +71,7 @@ def test_nodes_of_different_feature_sets_are_told_as_a_mixed_version() -> None:
     assert not read_status(text.replace("3.19.0", "3.20.5").encode()).summary.coordinator.mixed
 
 
-def test_the_plan_has_one_sentence_for_what_happens_to_a_resource() -> None:
+def test_plan_has_one_sentence_per_resource() -> None:
     assert plan_of(TWO_NODES.encode(), notes=False) == [
         "will recover vip on alpha",
         "will restart web on alpha",

@@ -1,4 +1,4 @@
-"""Lines that mean nothing: what is said about each. Nothing is stored."""
+"""Invalid crm lines produce an error and store nothing."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ REFUSED = (
 
 
 @pytest.mark.parametrize(("line", "said"), REFUSED)
-def test_a_line_that_means_nothing_is_refused_with_what_was_expected(line: str, said: str) -> None:
+def test_invalid_line_is_rejected_with_the_expected_syntax(line: str, said: str) -> None:
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
     with pytest.raises(LanguageError) as caught:
         copy.enter(line)

@@ -1,4 +1,4 @@
-"""Restarting resources takes plain arguments and tells by values, so that any face can use it."""
+"""The library function that restarts resources for the shell, tools and console."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_restart_stops_waits_and_starts_again_as_it_was(file: Path) -> None:
+def test_restart_stops_waits_and_restores_the_resource(file: Path) -> None:
     told: list[RestartProgress] = []
     cluster = Cluster(file)
     restart(cluster, ["db"], told.append)
@@ -52,13 +52,13 @@ def test_a_restart_stops_waits_and_starts_again_as_it_was(file: Path) -> None:
     assert "target-role" not in file.read_text()
 
 
-def test_what_was_stopped_is_started_though_waiting_failed(file: Path) -> None:
+def test_resource_is_started_again_even_if_the_wait_fails(file: Path) -> None:
     with pytest.raises(ActionError, match="waiting for the cluster: gone"):
         restart(Cluster(file, refused=True), ["db"], lambda told: None)
     assert "Stopped" not in file.read_text()
 
 
-def test_what_the_cluster_leaves_alone_is_not_restarted(file: Path) -> None:
+def test_unmanaged_resource_is_not_restarted(file: Path) -> None:
     cluster = Cluster(file)
     file.write_text(TWO_NODES.replace('<nvpair id="o2"', f'{MAINTENANCE}<nvpair id="o2"'))
     with pytest.raises(ActionError, match="the cluster is in maintenance until you run 'crm maintenance off'"):
@@ -66,7 +66,7 @@ def test_what_the_cluster_leaves_alone_is_not_restarted(file: Path) -> None:
     assert cluster.waits == []
 
 
-def test_the_maintenance_of_a_node_is_ended_there(file: Path) -> None:
+def test_remedy_for_node_maintenance_targets_the_node(file: Path) -> None:
     node, attribute = '<node id="alpha" uname="alpha"', '<nvpair id="m" name="maintenance" value="true"/>'
     resting = f'{node}><instance_attributes id="n">{attribute}</instance_attributes></node>'
     file.write_text(TWO_NODES.replace(f"{node}/>", resting))
@@ -74,7 +74,7 @@ def test_the_maintenance_of_a_node_is_ended_there(file: Path) -> None:
         restart(Cluster(file), ["web"], lambda told: None)
 
 
-def test_a_remedy_is_a_command_for_programs_and_a_clause_for_people() -> None:
+def test_remedy_has_a_command_and_a_description() -> None:
     assert remedy("crm node online", "n1", text="{} ends that") == Remedy(
         "crm node online", ("n1",), "'crm node online n1' ends that"
     )

@@ -1,4 +1,4 @@
-"""Before a commit any face can ask what is wrong, what would be stopped, and what would follow."""
+"""The review before a commit reports errors, interruptions and resulting actions."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def copy() -> WorkingCopy:
     return WorkingCopy.from_bytes(TWO_NODES.encode())
 
 
-def test_what_runs_and_is_left_out_is_named_and_interrupts(copy: WorkingCopy, tmp_path: Path) -> None:
+def test_removing_a_running_resource_is_reported_as_an_interruption(copy: WorkingCopy, tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES)
     assert stopped_by(copy, Cluster(path)) == []
@@ -26,7 +26,7 @@ def test_what_runs_and_is_left_out_is_named_and_interrupts(copy: WorkingCopy, tm
     assert any("vip" in sentence for sentence in consequences(copy).interruptions)
 
 
-def test_only_what_the_changes_brought_is_an_error(copy: WorkingCopy) -> None:
+def test_only_new_problems_are_errors(copy: WorkingCopy) -> None:
     copy.enter("order o Mandatory: db nowhere")
     new = [report.severity for report in problems(copy, since_base=True)]
     assert "error" in new
@@ -43,7 +43,7 @@ def test_only_what_the_changes_brought_is_an_error(copy: WorkingCopy) -> None:
         ("op_defaults enabled=false", "enabled"),
     ],
 )
-def test_who_sets_something_without_effect_is_told_once(copy: WorkingCopy, line: str, name: str) -> None:
+def test_ineffective_setting_is_reported_once(copy: WorkingCopy, line: str, name: str) -> None:
     copy.enter(line)
     (report,) = problems(copy, since_base=True)
     assert report.severity == "warning"

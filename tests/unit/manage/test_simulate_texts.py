@@ -1,4 +1,4 @@
-"""What crm_simulate says of resources and draws of actions."""
+"""Resource descriptions and dot graphs in crm_simulate."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ def line_of(text: str, resource: str, *, show_pending: bool) -> str:
     return next(" ".join(line.split()) for line in lines if line.strip().startswith(f"* {resource}\t"))
 
 
-def test_a_resource_is_shown_at_the_node_where_something_is_under_way_even_where_it_is_not_said_what() -> None:
+def test_pending_resource_shows_its_node_even_without_the_operation_name() -> None:
     text = "option stonith-enabled=false\nnode n1\nprimitive r ocf:heartbeat:Dummy\nhistory n1 r stop 0 pending"
     assert line_of(text, "r", show_pending=True) == "* r (ocf:heartbeat:Dummy): Stopping n1"
     assert line_of(text, "r", show_pending=False) == "* r (ocf:heartbeat:Dummy): Stopped n1"
 
 
-def test_what_a_probe_found_missing_is_told_of_nodes_that_are_online_only() -> None:
+def test_failed_probes_are_shown_only_for_online_nodes() -> None:
     text = "node n1 {}\nprimitive r ocf:heartbeat:Dummy\nhistory n1 r monitor 5 expected=7"
     assert line_of(text.format("online"), "r", show_pending=True).endswith("Stopped (Not installed)")
     assert line_of(text.format("lost"), "r", show_pending=True).endswith("Stopped")
 
 
-def test_a_drawing_tells_what_is_not_managed_from_what_is_not_needed() -> None:
+def test_graph_distinguishes_unmanaged_from_optional_actions() -> None:
     cluster = cluster_of(
         "option stonith-enabled=false\nnode n1\nnode n2 lost\n"
         "primitive mine ocf:heartbeat:Dummy\nprimitive yours ocf:heartbeat:Dummy meta is-managed=false\n"
@@ -49,7 +49,7 @@ def test_a_drawing_tells_what_is_not_managed_from_what_is_not_needed() -> None:
     assert "yours" not in graph_to_dot(cluster, all_actions=False)
 
 
-def test_a_stop_that_fencing_implies_is_drawn_with_the_node_that_is_fenced() -> None:
+def test_stop_implied_by_fencing_is_drawn_with_the_fenced_node() -> None:
     cluster = cluster_of(
         "node n1\nnode n2 lost\nprimitive fence stonith:fence_lab\nprimitive r ocf:heartbeat:Dummy\n"
         "history n1 fence start 0\nhistory n2 r start 0"

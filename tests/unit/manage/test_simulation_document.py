@@ -1,4 +1,4 @@
-"""What a simulation writes into a document is what it says the status is afterwards."""
+"""The CIB that a simulation writes matches the simulated state."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def simulated(text: str, failures: tuple[OperationFailure, ...]) -> tuple[Elemen
 
 @settings(max_examples=60, deadline=None)
 @given(clusters(), st.lists(FAILURES, max_size=2))
-def test_the_document_says_what_the_simulated_state_says(text: str, failures: list[OperationFailure]) -> None:
+def test_document_matches_the_simulated_state(text: str, failures: list[OperationFailure]) -> None:
     root, state = simulated(text, tuple(failures))
     assert status_of(unpack_element(root)) == status_of(state)
 
@@ -74,7 +74,7 @@ def test_a_node_that_was_fenced_is_down_in_the_document_too() -> None:
     assert (down.get("crmd"), len(down)) == ("offline", 0)
 
 
-def test_a_new_result_takes_the_place_of_the_old_one_and_leaves_what_it_does_not_say() -> None:
+def test_new_result_replaces_the_old_one_and_keeps_other_attributes() -> None:
     root, _ = build("option stonith-enabled=false\nnode n1\nprimitive r ocf:heartbeat:Dummy\nhistory n1 r stop 0")
     (old,) = root.iterfind(".//lrm_rsc_op")
     old.set("id", "r_last_0")
@@ -123,17 +123,17 @@ def steps_after(text: str, resource: str, task: str = "start") -> list[str]:
     ]  # fmt: skip
 
 
-def test_after_a_failure_points_that_do_not_depend_on_it_are_still_passed() -> None:
+def test_independent_pseudo_actions_run_after_a_failure() -> None:
     assert steps_after(GROUPS, "b") == ["g_running_0"], (
         "neither the group of b nor the clone, which waits for its start"
     )
 
 
-def test_after_a_failure_what_has_the_highest_priority_goes_on_even_where_it_depends_on_it() -> None:
+def test_highest_priority_actions_run_despite_a_failed_dependency() -> None:
     assert steps_after(GROUPS, "c") == ["k_running_0", "g_running_0", "h_running_0"]
 
 
-def test_a_notification_is_kept_by_what_it_tells_and_has_no_failure() -> None:
+def test_notification_is_recorded_by_type_and_never_fails() -> None:
     text = (
         "option stonith-enabled=false\nnode n1\nprimitive p ocf:heartbeat:Dummy\n"
         "clone c p meta notify=true\nhistory n1 p monitor 7 expected=7"

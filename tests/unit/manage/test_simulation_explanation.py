@@ -1,4 +1,4 @@
-"""crm_simulate --explain: why a resource is where, why not elsewhere, and what would have to change."""
+"""`crm_simulate --explain` explains a resource's placement and how to change it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def explained(text: str, resource: str = "r", node: str = "") -> list[str]:
     return explain(cluster, resource, node)
 
 
-def test_the_first_line_is_the_answer_and_every_constraint_is_told_with_what_it_adds() -> None:
+def test_explanation_has_a_summary_and_each_constraint_score() -> None:
     lines = explained("location near r 50 n2\nlocation away r -20 n1\nhistory n2 r start 0\nhistory n1 r monitor 7")
     assert lines == [
         "r runs on n2 because it has its highest score there (50, n1: -20): +50 location near.",
@@ -39,7 +39,7 @@ def test_the_first_line_is_the_answer_and_every_constraint_is_told_with_what_it_
     ]
 
 
-def test_a_ban_is_told_with_what_would_have_to_change() -> None:
+def test_ban_is_shown_with_a_remedy() -> None:
     lines = explained("location never r -INFINITY n1", node="N1")
     assert lines[0] == "r is not on n1 because location constraint never forbids n1."
     assert lines[1] == "  To change it: If it may run there, delete the constraint: run 'crm configure delete never'"
@@ -57,7 +57,7 @@ def test_a_ban_is_told_with_what_would_have_to_change() -> None:
         ),
     ],
 )
-def test_a_node_that_can_run_nothing_says_why_and_what_to_do(state: str, why: str, remedy: str) -> None:
+def test_unavailable_node_is_shown_with_a_reason_and_remedy(state: str, why: str, remedy: str) -> None:
     assert explained(state, node="n3")[:2] == [f"r is not on n3 because {why}.", f"  To change it: {remedy}"]
 
 
@@ -75,11 +75,11 @@ def test_a_node_that_can_run_nothing_says_why_and_what_to_do(state: str, why: st
         ("quorum no", "r is stopped: it cannot start on n1 because the cluster has no quorum."),
     ],
 )
-def test_the_first_line_says_what_becomes_of_it(situation: str, outcome: str) -> None:
+def test_first_line_states_the_planned_action(situation: str, outcome: str) -> None:
     assert explained(situation)[0].startswith(outcome)
 
 
-def test_all_parts_of_a_group_or_clone_are_told() -> None:
+def test_all_group_members_and_clone_instances_are_explained() -> None:
     lines = explained("primitive s ocf:heartbeat:Dummy\ngroup g r s", "g")
     assert lines[0] == "g is placed on n1: r, s"
     assert "s will start on n1 because it follows r in group g." in lines
@@ -87,14 +87,14 @@ def test_all_parts_of_a_group_or_clone_are_told() -> None:
     assert lines[0] == "s is placed on n2: s:0; n1: s:1"
 
 
-def test_what_is_not_there_is_told_with_what_is_meant_perhaps() -> None:
+def test_unknown_name_gets_a_suggestion() -> None:
     with pytest.raises(Failure, match="there is no resource 'x'"):
         explained("", "x")
     with pytest.raises(Failure, match="there is no node 'n9'"):
         explained("", "r", "n9")
 
 
-def test_the_tool_explains_after_the_summary_or_quietly_alone(
+def test_explanation_follows_the_summary_unless_quiet(
     tmp_path: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = new_lab(tmp_path, capsys, monkeypatch)

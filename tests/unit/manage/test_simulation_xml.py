@@ -1,4 +1,4 @@
-"""The answer of crm_simulate as XML, and how long documents take."""
+"""XML output and profiling in crm_simulate."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def part(root: ElementTree.Element, tag: str) -> list[tuple[str, dict[str, str]]
     return [(child.tag, child.attrib) for child in found]
 
 
-def test_the_answer_in_xml_has_an_element_for_each_part(lab: Lab) -> None:
+def test_xml_has_an_element_for_each_section(lab: Lab) -> None:
     root = answer(lab, "-S", "-sU", "-d", "n1", "-g", "t", "-q", "1", "-i", "b_monitor_10000@n2=7")
     assert [child.tag for child in root] == [
         "cluster_status", "modifications", "allocations_utilizations", "actions", "transition",
@@ -130,9 +130,7 @@ PROMOTABLE = "primitive r ocf:pacemaker:Stateful\nclone r-clone r meta promotabl
         ),
     ],
 )
-def test_what_changes_is_told_with_where_from_where_to_and_in_which_roles(
-    situation: str, expected: dict[str, str]
-) -> None:
+def test_changes_include_source_target_and_roles(situation: str, expected: dict[str, str]) -> None:
     root, now = build(f"option stonith-enabled=false\nnode n1\nnode n2\n{situation}")
     cluster = read_cluster(unpack_element(root), now)
     decide(cluster)
@@ -145,7 +143,7 @@ def test_what_changes_is_told_with_where_from_where_to_and_in_which_roles(
     assert expected in told
 
 
-def test_a_node_that_is_fenced_is_told_with_the_reason() -> None:
+def test_fenced_node_includes_the_reason() -> None:
     root, now = build(
         "node n1\nnode n2 lost\nprimitive f stonith:fence_x\nhistory n1 f start 0\n"
         "primitive r ocf:heartbeat:Dummy\nhistory n2 r start 0"
@@ -178,7 +176,7 @@ def test_a_directory_is_processed_file_by_file_with_the_time_of_each(lab: Lab) -
     assert all(float(attributes["duration"]) > 0 for _, attributes in timings)
 
 
-def test_an_instance_too_many_is_shown_in_its_clone_as_removed() -> None:
+def test_surplus_instance_is_shown_as_removed() -> None:
     history = "history n1 p:0 start 0\nhistory n1 p:1 stop 0"
     root, now = build(f"node n1\nnode n2\nprimitive p ocf:heartbeat:Dummy\nclone c p meta clone-max=1\n{history}")
     tag = XmlTag("status")
@@ -195,7 +193,7 @@ GUEST = (
 )
 
 
-def test_the_connection_of_a_guest_is_a_resource_in_xml_and_no_line_of_the_text() -> None:
+def test_guest_connection_appears_in_xml_but_not_in_text() -> None:
     root, now = build(GUEST)
     tag = XmlTag("status")
     Details(root, now, attributes=False, failcounts=False).add_to(tag)

@@ -1,4 +1,4 @@
-"""Which deadtime measurements allow, and that no step on the way to it lets a node be lost."""
+"""Recommending a deadtime from measurements, and applying it without losing a node."""
 
 import pytest
 
@@ -12,7 +12,7 @@ def node(*days, keepalive_ms=2000, deadtime_ms=30_000):
     return TimesNow(keepalive_ms, deadtime_ms, days)
 
 
-def test_the_longest_pause_of_any_day_and_node_counts_four_times():
+def test_deadtime_is_four_times_the_longest_pause():
     nodes = {
         "a": node(MeasuredDay(1, 3_000_000, 130), MeasuredDay(2, 600_000, 25)),
         "b": node(MeasuredDay(2, 60_000, 40)),
@@ -22,14 +22,14 @@ def test_the_longest_pause_of_any_day_and_node_counts_four_times():
     assert missing_ms(nodes) == 3_540_000
 
 
-def test_a_slow_way_counts_as_a_pause_does():
+def test_network_latency_counts_like_a_pause():
     proposal = propose({"a": node(MeasuredDay(1, 1, 21, 0, 80_200, "b"))})
 
     assert (proposal.deadtime_ms, proposal.why) == (350, "4 times the round trip of 81 ms from a to b")
 
 
 @pytest.mark.parametrize(("count", "deadtime_ms", "keepalive_ms"), [(2, 150, 20), (100, 2800, 400)])
-def test_calm_machines_get_the_shortest_times_that_their_number_allows(count, deadtime_ms, keepalive_ms):
+def test_stable_nodes_get_the_minimum_timeouts_for_the_cluster_size(count, deadtime_ms, keepalive_ms):
     proposal = propose({f"n{number}": node(MeasuredDay(1, 1, 21)) for number in range(count)})
 
     assert (proposal.deadtime_ms, keepalive_for(proposal.deadtime_ms)) == (deadtime_ms, keepalive_ms)
@@ -71,5 +71,5 @@ def test_heartbeats_come_faster_before_deadtime_shrinks_and_slower_after_it_has_
         ("deadtime 9\nkeepalive 1  \ndeadtime 8", "deadtime 3\nkeepalive 20ms  \ndeadtime 3"),
     ],
 )
-def test_all_else_in_ha_cf_stays_as_it_was_written(text, changed):
+def test_other_ha_cf_lines_are_unchanged(text, changed):
     assert with_times(text, {"keepalive": 20, "deadtime": 3000}) == changed

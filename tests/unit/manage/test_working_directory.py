@@ -1,11 +1,11 @@
-"""Directories for what is worked on, where others clear up at the same time."""
+"""Temporary working directories tolerate concurrent cleanup."""
 
 import tempfile
 
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
 
 
-def test_a_directory_that_is_cleared_up_before_it_is_locked_is_made_again(tmp_path, monkeypatch):
+def test_directory_removed_before_locking_is_recreated(tmp_path, monkeypatch):
     make, made = tempfile.mkdtemp, []
 
     def make_while_another_clears_up(**where):

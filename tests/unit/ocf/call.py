@@ -1,4 +1,4 @@
-"""Calls an agent as the executor's worker does, and keeps what it said."""
+"""Calls an agent as the executor's worker does, and captures its output."""
 
 import contextlib
 import io

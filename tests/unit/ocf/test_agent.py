@@ -1,4 +1,4 @@
-"""The toolkit: what every agent in Python has without doing anything for it."""
+"""Behaviour that the agent toolkit provides to every Python agent."""
 
 import importlib
 import os
@@ -41,7 +41,7 @@ SAMPLE = Agent(
 )
 
 
-def test_meta_data_says_what_was_declared() -> None:
+def test_metadata_matches_the_declarations() -> None:
     root = ElementTree.fromstring(call(SAMPLE, "meta-data").output)
     assert root.get("name") == "Sample"
     parameters = {each.get("name"): each for each in root.iter("parameter")}
@@ -77,7 +77,7 @@ def _look(given: Call) -> Exit:
 
 
 @pytest.mark.parametrize("action", ["stop", "monitor"])
-def test_a_tolerant_agent_stops_and_probes_with_values_that_no_start_accepts(action: str) -> None:
+def test_tolerant_agent_stops_and_probes_despite_invalid_parameters(action: str) -> None:
     agent = replace(SAMPLE, handlers={"start": _start, "stop": _look, "monitor": _look}, tolerant=True)
     wrong = {"size": "big", "fast": "perhaps"}
     assert call(agent, action, wrong).code == Exit.NOT_RUNNING
@@ -88,14 +88,14 @@ def test_a_tolerant_agent_stops_and_probes_with_values_that_no_start_accepts(act
     assert call(replace(agent, tolerant=False), action, wrong).code == Exit.NOT_CONFIGURED
 
 
-def test_a_parameter_is_understood_by_its_former_name_too() -> None:
+def test_deprecated_parameter_name_is_accepted() -> None:
     size = Parameter("size", "size", "How much.", kind="integer", default="5", former="length")
     agent = replace(SAMPLE, parameters=(size, SAMPLE.parameters[2]), handlers={"monitor": _look})
     codes = [call(agent, "monitor", each).code for each in ({"length": "6"}, {"length": "6", "size": "4"}, {})]
     assert codes == [Exit.OK, Exit.NOT_RUNNING, Exit.NOT_RUNNING]
 
 
-def test_what_the_system_refuses_is_the_reason_of_the_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_os_error_becomes_the_exit_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(path: Path, **_: bool) -> None:
         raise PermissionError(1, "Operation not permitted", str(path))
 
@@ -129,7 +129,7 @@ def test_every_shipped_agent_is_an_ordinary_command_too(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["Dummy", "Filesystem", "IPaddr2"])
-def test_parameters_and_actions_are_those_of_the_original_so_that_configurations_move(name: str) -> None:
+def test_parameters_and_actions_match_the_upstream_agent(name: str) -> None:
     original = ORIGINALS / name
     if not original.exists():
         pytest.skip(f"{original} is not installed (package resource-agents)")

@@ -1,4 +1,4 @@
-"""The agent of the lock manager, where it needs no kernel; tests/lab/test_corosync_gfs2.py has the real daemon."""
+"""The DLM agent without kernel support. tests/lab/test_corosync_gfs2.py tests the real daemon."""
 
 import shutil
 import subprocess
@@ -31,14 +31,14 @@ def test_lockspaces_without_their_daemon_fail_everything(daemon, action: str) ->
     assert (said.code, "(data)" in said.errors) == (Exit.GENERIC, True)
 
 
-def test_it_does_not_start_without_fencing(daemon, monkeypatch) -> None:
+def test_start_requires_fencing(daemon, monkeypatch) -> None:
     monkeypatch.setattr(controld, "tool_output", lambda *words: "false" if "--name=stonith-enabled" in words else "")
     said = call(controld.AGENT, "start", daemon)
     assert (said.code, "stonith-enabled is false" in said.errors) == (Exit.NOT_CONFIGURED, True)
 
 
 @pytest.mark.usefixtures("daemon")
-def test_what_is_wrong_is_named() -> None:
+def test_errors_name_their_cause() -> None:
     assert call(controld.AGENT, "start", {"daemon": "no-such-controld"}).code == Exit.NOT_INSTALLED
     assert call(controld.AGENT, "validate-all", {"args": "'"}).code == Exit.NOT_CONFIGURED
     assert call(controld.AGENT, "validate-all", OCF_RESKEY_CRM_meta_globally_unique="true").code == Exit.NOT_CONFIGURED

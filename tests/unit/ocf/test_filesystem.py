@@ -1,4 +1,4 @@
-"""Filesystem as far as nothing is mounted: parameters, the kernel's table, and what its names mean."""
+"""The Filesystem agent's parameter checks and mount table parsing, without real mounts."""
 
 from pathlib import Path
 
@@ -23,7 +23,7 @@ not a line of the table
 """
 
 
-def test_the_table_of_mounts_is_read_with_its_escapes_and_the_topmost_counts() -> None:
+def test_mount_table_is_unescaped_and_the_topmost_mount_wins() -> None:
     mounts = parse_mountinfo(MOUNTINFO)
     top = mounted_at(mounts, "/srv/a b")
     assert top is not None
@@ -36,14 +36,14 @@ def test_the_table_of_mounts_is_read_with_its_escapes_and_the_topmost_counts() -
     assert [mount.directory for mount in mounted_below(mounts, "/srv/a b")] == ["/srv/a b/in"]
 
 
-def test_what_was_moved_onto_a_mount_covers_it_wherever_its_line_stands() -> None:
+def test_moved_mount_is_topmost_regardless_of_line_order() -> None:
     lines = "50 41 0:9 / /a rw - tmpfs above rw\n41 22 0:8 / /a rw - tmpfs below rw\n"
     top = mounted_at(parse_mountinfo(lines), "/a")
     assert top is not None
     assert top.source == "above"
 
 
-def test_a_path_lies_on_the_innermost_mount_and_a_similar_name_is_no_part_of_it() -> None:
+def test_path_resolves_to_the_innermost_mount_by_whole_components() -> None:
     mounts = parse_mountinfo(MOUNTINFO)
     found = [mount_of(mounts, path) for path in ("/srv/a b/in/x", "/srv/a b", "/srv/a b2", "/srv/bound/x")]
     assert [each.number if each else 0 for each in found] == [41, 43, 22, 42]
@@ -70,14 +70,12 @@ def test_a_path_lies_on_the_innermost_mount_and_a_similar_name_is_no_part_of_it(
         ("ext4", "/dev/sdb1", ["/dev/mapper/data"], []),
     ],
 )  # fmt: skip
-def test_names_on_servers_differ_only_where_they_can_be_compared(
-    fstype: str, given: str, same: list[str], other: list[str]
-) -> None:
+def test_network_sources_differ_only_if_comparable(fstype: str, given: str, same: list[str], other: list[str]) -> None:
     assert [shown for shown in same if is_other_source(fstype, given, shown)] == []
     assert [shown for shown in other if not is_other_source(fstype, given, shown)] == []
 
 
-def test_types_differ_only_where_the_kernel_knows_them_by_their_own_name() -> None:
+def test_types_differ_only_if_the_kernel_uses_the_same_type_names() -> None:
     kernel = {"ext4", "nfs", "nfs4", "tmpfs", "cifs"}
     same = [("ext4", "ext3"), ("nfs", "nfs4"), ("cifs", "smb3"), ("auto", "xfs"), ("none", "xfs"), ("", "xfs"),
             ("glusterfs", "fuse.glusterfs"), ("ntfs", "fuseblk"), ("efs", "nfs4")]  # fmt: skip
@@ -86,7 +84,7 @@ def test_types_differ_only_where_the_kernel_knows_them_by_their_own_name() -> No
     assert [pair for pair in other if not is_other_type(*pair, kernel)] == []
 
 
-def test_a_bound_directory_is_told_from_a_filesystem_that_came_from_elsewhere() -> None:
+def test_bind_mount_is_distinguished_from_a_foreign_filesystem() -> None:
     mounts = parse_mountinfo(MOUNTINFO)
     wanted = WantedMount("/sub", "none", bind=True)
     bound, alien = mounted_at(mounts, "/srv/bound"), mounted_at(mounts, "/srv/a b")
@@ -111,7 +109,7 @@ def test_a_bound_directory_is_told_from_a_filesystem_that_came_from_elsewhere() 
         ("filer:/export", None),
     ],
 )
-def test_a_device_may_be_named_by_a_tag_in_the_ways_of_mount(device: str, tag: tuple[str, str] | None) -> None:
+def test_device_tags_are_accepted_as_in_mount(device: str, tag: tuple[str, str] | None) -> None:
     assert tag_of(device) == tag
 
 
@@ -124,7 +122,7 @@ def test_a_device_may_be_named_by_a_tag_in_the_ways_of_mount(device: str, tag: t
         ({"fstype": ""}, "parameter fstype is required"),
     ],
 )
-def test_wrong_parameters_of_filesystem_are_named(parameters: dict[str, str], reason: str) -> None:
+def test_invalid_parameters_are_reported(parameters: dict[str, str], reason: str) -> None:
     usual = {"device": "/dev/sdz", "directory": "/srv", "fstype": "ext4"}
     said = call(Filesystem.AGENT, "validate-all", {**usual, **parameters})
     assert said.code == Exit.NOT_CONFIGURED

@@ -1,4 +1,4 @@
-"""Echo requests, as far as no network is needed."""
+"""ICMP packets and the ping agent's parameters, without a network."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from ocf.agent import Exit
 from tests.unit.ocf.call import call
 
 
-def test_a_packet_with_its_checksum_sums_up_to_nothing() -> None:
+def test_checksum_of_a_complete_packet_is_zero() -> None:
     blank = bytes.fromhex("0800000012340001") + b"payload!"
     summed = blank[:2] + checksum(blank).to_bytes(2, "big") + blank[4:]
     assert checksum(summed) == 0
@@ -30,7 +30,7 @@ def test_a_packet_with_its_checksum_sums_up_to_nothing() -> None:
         ("failure_score", "low"),
     ],
 )
-def test_what_ping_can_not_work_with_is_refused_by_its_name(name: str, value: str) -> None:
+def test_invalid_ping_parameters_are_reported(name: str, value: str) -> None:
     said = call(ping.AGENT, "validate-all", {"host_list": "192.0.2.1", name: value})
     assert said.code == Exit.NOT_CONFIGURED
     assert f"parameter {name}" in said.errors

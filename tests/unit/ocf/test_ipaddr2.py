@@ -1,4 +1,4 @@
-"""IPaddr2 as far as no kernel is needed: parameters and packets."""
+"""The IPaddr2 agent's parameters and packets, without kernel calls."""
 
 import socket
 import struct
@@ -24,7 +24,7 @@ from tests.unit.ocf.call import call
         ({"nic": "eth0"}, "parameter ip is required"),
     ],
 )
-def test_wrong_parameters_of_ipaddr2_are_named(parameters: dict[str, str], reason: str) -> None:
+def test_invalid_parameters_are_reported(parameters: dict[str, str], reason: str) -> None:
     said = call(IPaddr2.AGENT, "validate-all", parameters)
     assert said.code == Exit.NOT_CONFIGURED
     assert reason in said.errors
@@ -75,7 +75,7 @@ class Answers:
         return lambda *_: None
 
 
-def test_a_dump_during_which_something_changed_is_asked_for_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupted_netlink_dump_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
     interrupted = 0x10
     kernel = Answers((interrupted, ["10.0.0.8"]), (interrupted, []), (0, ["10.0.0.8", "10.0.0.9"]), (0, []))
     monkeypatch.setattr("ocf.lib.netlink.socket.socket", kernel)
@@ -83,7 +83,7 @@ def test_a_dump_during_which_something_changed_is_asked_for_again(monkeypatch: p
     assert [address.ip for address in found] == ["10.0.0.9"]
 
 
-def test_tables_that_never_rest_are_an_error_and_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repeatedly_interrupted_dump_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ocf.lib.netlink.socket.socket", Answers(*[(0x10, [])] * 100))
     said = call(IPaddr2.AGENT, "monitor", {"ip": "10.0.0.9"})
     assert (said.code, said.errors) == (

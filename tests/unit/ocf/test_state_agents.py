@@ -1,4 +1,4 @@
-"""Dummy and Stateful: agents whose whole service is a file."""
+"""The Dummy and Stateful agents, which keep their state in a file."""
 
 from pathlib import Path
 
@@ -30,7 +30,7 @@ def test_a_recurring_monitor_says_why_it_fails_and_a_probe_does_not(tmp_path: Pa
     assert call(Dummy.AGENT, "monitor", parameters, OCF_RESKEY_CRM_meta_interval="0", **names).errors == ""
 
 
-def test_a_state_file_that_can_not_be_written_is_the_reason_of_the_failure(tmp_path: Path) -> None:
+def test_unwritable_state_file_becomes_the_exit_reason(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("", encoding="utf-8")
     said = call(Dummy.AGENT, "start", {"state": str(tmp_path / "file" / "state")})
     assert said.code == Exit.GENERIC
@@ -57,7 +57,7 @@ def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return calls
 
 
-def test_a_stateful_resource_tells_the_cluster_how_much_it_wants_to_be_promoted(tmp_path: Path, tools: Path) -> None:
+def test_stateful_sets_its_promotion_score(tmp_path: Path, tools: Path) -> None:
     parameters = {"state": str(tmp_path / "state")}
     told = []
     for action in ("monitor", "start", "monitor", "promote", "monitor", "demote", "stop"):
@@ -75,7 +75,7 @@ def test_a_stateful_resource_tells_the_cluster_how_much_it_wants_to_be_promoted(
     ]
 
 
-def test_a_tool_that_is_missing_or_fails_is_told_and_does_not_fail_the_resource(
+def test_missing_or_failing_tool_is_logged_without_failing_the_resource(
     tmp_path: Path, tools: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     parameters = {"state": str(tmp_path / "state")}

@@ -1,4 +1,4 @@
-"""What was concluded about actions is kept until a count of changes says otherwise, so every change must be counted."""
+"""Every change to an action increments the counter that invalidates cached results."""
 
 import ast
 from pathlib import Path

@@ -11,7 +11,7 @@ from cib.values.parameter_digests import (
 )
 
 
-def test_no_parameters_give_the_digest_that_every_history_knows() -> None:
+def test_empty_parameters_give_the_well_known_digest() -> None:
     assert digest_parameters({}) == "f2317cad3d54cec5d7d7aa7d0bf35cf8"
 
 

@@ -1,4 +1,4 @@
-"""Which primitives launch a guest node: only what stands in the primitive itself counts."""
+"""Only a primitive's own meta attributes can define a guest node."""
 
 import pytest
 from lxml import etree
@@ -27,7 +27,7 @@ def guests(primitive: str) -> set[str]:
     return {name for name in outcome.placements if name not in ("vm", "other", "of-other")}
 
 
-def test_a_set_of_the_primitive_names_its_guest() -> None:
+def test_own_meta_attributes_define_a_guest() -> None:
     one = '<meta_attributes id="m"><nvpair id="m-1" name="remote-node" value="guest"/></meta_attributes>'
     assert guests(OWN % one) == {"guest"}
 
@@ -35,11 +35,11 @@ def test_a_set_of_the_primitive_names_its_guest() -> None:
 @pytest.mark.parametrize(
     "primitive", ['<primitive id="vm" template="t"/>', OWN % '<meta_attributes id-ref="other-m"/>']
 )
-def test_sets_that_come_from_elsewhere_make_no_guest(primitive: str) -> None:
+def test_inherited_or_referenced_sets_define_no_guest(primitive: str) -> None:
     assert guests(primitive) == set()
 
 
-def test_the_last_value_counts_whatever_the_scores_of_the_sets_and_their_rules() -> None:
+def test_last_value_wins_regardless_of_scores_and_rules() -> None:
     two = (
         '<meta_attributes id="m" score="9"><nvpair id="m-1" name="remote-node" value="first"/></meta_attributes>'
         '<meta_attributes id="k"><rule id="r" score="0"><date_expression id="r-e" operation="lt" end="2001-01-01"/>'

@@ -1,4 +1,4 @@
-"""Dates without an offset are in the zone of the machine, summer time included."""
+"""Dates without an offset use the local time zone, including daylight saving time."""
 
 from __future__ import annotations
 
@@ -19,6 +19,6 @@ def test_dates_are_read_and_compared_in_the_zone_that_is_named() -> None:
     assert datetime.fromtimestamp(summer, zone).dst() == timedelta(hours=1)
 
 
-def test_a_zone_that_is_not_known_is_that_of_the_present() -> None:
+def test_unknown_zone_falls_back_to_the_current_offset() -> None:
     now = datetime.now(UTC)
     assert now.astimezone(local_zone("Nowhere/At_All")).utcoffset() == now.astimezone().utcoffset()

@@ -1,4 +1,4 @@
-"""One end of a live migration is lost, and there is no quorum to fence it."""
+"""Recovery when the source or target of a live migration is lost and cannot be fenced yet."""
 
 import pytest
 
@@ -29,7 +29,7 @@ TARGETS = {
 
 @pytest.mark.parametrize("target", TARGETS)
 @pytest.mark.parametrize("code", [0, 1])
-def test_a_guest_is_not_started_before_the_lost_target_of_its_migration_is_fenced(code: int, target: str) -> None:
+def test_start_waits_for_fencing_of_the_lost_target(code: int, target: str) -> None:
     root = read(CLUSTER.format(code=code, target=TARGETS[target])).root
     graph = schedule(unpack_element(root, as_run=True), NOW).graph
 
@@ -67,19 +67,19 @@ def on_target(**given: str) -> dict[str, str | None]:
 
 
 @pytest.mark.parametrize(("quorum", "named"), [("no", "n1"), ("yes", None)])
-def test_a_stop_that_can_not_wait_for_the_fencing_of_the_source_names_it(quorum: str, named: str | None) -> None:
+def test_early_stop_records_the_unfenced_source(quorum: str, named: str | None) -> None:
     announced = "monitor 7 migrate_source=n1 migrate_target=n2"
     assert on_target(quorum=quorum, state="lost", last="start", target=announced)["stop"] == named
 
 
-def test_such_a_stop_is_made_once_more_when_the_source_sends_no_more() -> None:
+def test_early_stop_is_repeated_once_the_source_cannot_send() -> None:
     assert "stop" not in on_target(quorum="no", state="lost", last="start", target=EARLY_STOP)
     assert on_target(quorum="yes", state="lost", last="start", target=EARLY_STOP)["stop"] is None
     assert on_target(quorum="yes", state="", last="stop", target=EARLY_STOP)["stop"] is None
     assert "stop" not in on_target(quorum="yes", state="", last="stop", target="stop 0")
 
 
-def test_a_frozen_part_starts_no_guest_that_was_only_announced_to_it() -> None:
+def test_frozen_partition_does_not_start_a_guest_with_only_an_announced_migration() -> None:
     """Its controller has begun anew, and knows nothing of the others."""
     text = SOURCE.format(quorum="no", state="lost", last="", target="monitor 7 migrate_source=n1 migrate_target=n2")
     root = read("option no-quorum-policy=freeze" + text.replace("history n1 vm  0\n", "")).root
@@ -89,7 +89,7 @@ def test_a_frozen_part_starts_no_guest_that_was_only_announced_to_it() -> None:
     ]
 
 
-def test_a_stop_on_the_target_waits_for_the_fencing_of_a_source_whose_history_was_cleaned_up() -> None:
+def test_target_stop_waits_for_source_fencing_after_a_cleanup() -> None:
     text = SOURCE.format(quorum="yes", state="lost", last="", target="monitor 7 migrate_source=n1 migrate_target=n2")
     graph = schedule(unpack_element(read(text.replace("history n1 vm  0\n", "")).root, as_run=True), NOW).graph
     (fencing,) = (each.actions[0].id for each in graph.synapses if each.actions[0].task == "stonith")
@@ -104,13 +104,13 @@ def done_with_guest(text: str) -> list[str]:
 
 
 @pytest.mark.parametrize("code", [0, 1])
-def test_a_guest_is_left_alone_while_its_target_is_back_and_held(code: int) -> None:
+def test_guest_is_untouched_while_its_target_is_quarantined(code: int) -> None:
     text = CLUSTER.format(code=code, target="history n3 vm monitor 7\nlocation away vm -inf n1")
     text = text.replace("quorum no", "").replace("n2 lost", "n2 pending").replace("n3 offline", "n3")
     assert set(done_with_guest(text)) <= {"monitor"}
 
 
-def test_an_arrival_that_failed_is_stopped_although_its_failure_has_expired() -> None:
+def test_failed_migrate_from_is_stopped_even_after_the_failure_expires() -> None:
     names = "migrate_source=n1 migrate_target=n2"
     text = SOURCE.format(quorum="yes", state="offline", last="", target=f"monitor 7 {names}")
     text = text.replace("history n1 vm  0\n", "").replace("allow-migrate=true", "allow-migrate=true failure-timeout=1s")
@@ -127,19 +127,19 @@ LEAVING = "attribute n1 shutdown=1700000000"
 
 
 @pytest.mark.parametrize(("state", "named"), [("lost", "n1"), ("offline", None)])
-def test_without_fencing_a_source_that_was_to_leave_may_be_sending_unless_it_has_left(state, named) -> None:
+def test_without_fencing_a_leaving_source_may_send_until_it_has_left(state, named) -> None:
     target = f"monitor 7 migrate_source=n1 migrate_target=n2\noption stonith-enabled=false\n{LEAVING}"
     assert on_target(quorum="no", state=state, last="start", target=target) == {"stop": named}
 
 
 @pytest.mark.parametrize(("state", "as_run", "fenced"), [("lost", True, 1), ("lost", False, 0), ("offline", True, 0)])
-def test_a_node_that_is_lost_while_it_leaves_is_fenced_whatever_its_history_says(state, as_run, fenced) -> None:
+def test_node_lost_during_shutdown_is_fenced_regardless_of_history(state, as_run, fenced) -> None:
     text = SOURCE.format(quorum="yes", state=state, last="stop", target=f"monitor 7\n{LEAVING}")
     graph = schedule(unpack_element(read(text).root, as_run=as_run), NOW).graph
     assert [each.actions[0].task for each in graph.synapses].count("stonith") == fenced
 
 
-def test_a_start_waits_for_the_fencing_of_a_target_though_the_source_has_lost_its_history() -> None:
+def test_start_waits_for_target_fencing_even_without_source_history() -> None:
     text = CLUSTER.format(code=0, target=TARGETS["announced"]).replace("quorum no", "")
     text = "\n".join(line for line in text.splitlines() if not line.startswith("history n1"))
     graph = schedule(unpack_element(read(text).root, as_run=True), NOW).graph
@@ -149,7 +149,7 @@ def test_a_start_waits_for_the_fencing_of_a_target_though_the_source_has_lost_it
     assert any(fencing in before[each] for each in before[start])
 
 
-def test_without_fencing_an_early_stop_is_made_again_before_a_start_and_stays_while_the_guest_runs() -> None:
+def test_without_fencing_an_early_stop_is_repeated_only_before_a_start() -> None:
     target = f"{EARLY_STOP}\noption stonith-enabled=false"
     assert on_target(quorum="no", state="lost", last="start", target=target) == {}
     assert on_target(quorum="yes", state="lost", last="start", target=target)["stop"] == "n1"
@@ -158,7 +158,7 @@ def test_without_fencing_an_early_stop_is_made_again_before_a_start_and_stays_wh
 
 
 @pytest.mark.parametrize("fencing", ["true", "false"])
-def test_a_source_of_which_nothing_is_known_may_be_sending(fencing: str) -> None:
+def test_source_in_an_unknown_state_may_be_sending(fencing: str) -> None:
     """The target's controller has begun anew, and was cut off before it had the status of the others."""
     text = SOURCE.format(quorum="no", state="", last="start", target="monitor 7 migrate_source=n1 migrate_target=n2")
     root = read(f"option stonith-enabled={fencing}" + text).root
@@ -193,7 +193,7 @@ def probe_of(quorum: str, histories: str = "", live: str = "true") -> tuple[str 
 
 
 @pytest.mark.parametrize("source", ["", "history n1 vm start 0"])
-def test_with_no_record_of_a_journey_a_probe_counts_only_after_the_fencing_of_who_may_have_the_guest(source) -> None:
+def test_without_a_migration_record_probes_wait_for_fencing_of_possible_hosts(source) -> None:
     early = f"{source}\nhistory n2 vm monitor 7 migrate_source=n1"
     assert probe_of("yes", source) == (None, True)
     assert probe_of("no", source) == ("n1", False)

@@ -1,4 +1,4 @@
-"""What a cluster decides about remote, guest and bundle nodes from what its controller has recorded of them."""
+"""Scheduling of remote, guest and bundle nodes from the status that the controller records."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_a_new_remote_node_is_connected_to_and_used() -> None:
 
 
 @pytest.mark.parametrize("text", [REMOTE, REMOTE.replace(*WITHOUT_FENCING), GUEST, GUEST.replace(*WITHOUT_FENCING)])
-def test_what_runs_on_a_node_that_has_only_lost_its_member_stays(text: str) -> None:
+def test_resources_keep_running_when_only_the_connection_owner_is_lost(text: str) -> None:
     assert done(text + UNCONNECTED + RUNS_THERE) == {"far start"}
 
 
@@ -75,20 +75,20 @@ def test_a_guest_whose_host_is_lost_is_recovered() -> None:
 
 
 @pytest.mark.parametrize("there", [RUNS_THERE, "state far in_ccm=5\n", ""])
-def test_a_remote_node_that_no_member_reaches_is_fenced_whatever_is_known_to_run_there(there: str) -> None:
+def test_unreachable_remote_node_is_fenced_regardless_of_its_resources(there: str) -> None:
     assert "stonith far" in done(REMOTE + "history n1 far start 1\n" + there)
 
 
 @pytest.mark.parametrize("failure", [FAILED, "history n1 far start 1\n"])
 @pytest.mark.parametrize("banned", ["", "location nowhere far -INFINITY rule #uname ne none\n"])
-def test_one_that_is_known_to_be_down_is_not_fenced_again(failure: str, banned: str) -> None:
+def test_remote_node_known_to_be_down_is_not_fenced_again(failure: str, banned: str) -> None:
     found = done(REMOTE + failure + banned + f"state far in_ccm=0 node_fenced={NOW}\n")
     assert "far stop" in found
     assert "stonith far" not in found
 
 
 @pytest.mark.parametrize("text", [REMOTE, REMOTE.replace(*WITHOUT_FENCING)])
-def test_an_absent_one_is_neither_connected_to_nor_fenced(text: str) -> None:
+def test_absent_remote_node_is_neither_connected_nor_fenced(text: str) -> None:
     assert done(text + UNCONNECTED + "state far in_ccm=0 absent=stopped\n") == {"a start"}
 
 
@@ -106,7 +106,7 @@ def test_the_parts_of_a_bundle_name_it_and_its_connection_names_the_host() -> No
     assert not any(BUNDLE_PART in (each.attributes or {}) for each in actions(text, as_run=False))
 
 
-def test_a_connection_is_made_anew_though_what_is_ordered_after_it_has_to_be_probed_there() -> None:
+def test_connection_restarts_although_its_dependants_need_a_remote_probe() -> None:
     text = f"{REMOTE}history n1 far start 1\nstate far in_ccm=false node_fenced={NOW}\norder later Optional far a\n"
     text += "attribute n1 fail-count-far#start_0=INFINITY\n"
     graph = schedule(unpack_element(build(text)[0], as_run=True), NOW).graph

@@ -1,4 +1,4 @@
-"""`rsc-pattern` is a POSIX extended expression, and a slow one does not hold up the policy engine."""
+"""`rsc-pattern` is a POSIX extended regular expression that cannot stall the scheduler."""
 
 from __future__ import annotations
 
@@ -30,23 +30,23 @@ def ban(pattern: str) -> str:
     return f'<rsc_location id="l" rsc-pattern="{pattern}" node="n1" score="-INFINITY"/>'
 
 
-def test_classes_and_word_ends_mean_what_they_mean_in_posix() -> None:
+def test_character_classes_and_word_boundaries_follow_posix() -> None:
     for pattern in ("^db[[:digit:]]$", "\\&lt;db1\\&gt;", "!^web", "d{1}b"):
         assert places(ban(pattern))[0] == ["n2"], pattern
     assert places(ban("\\D"))[0] == ["n1"], "an escaped letter is that letter"
 
 
-def test_a_pattern_that_backtracks_for_ages_elsewhere_is_answered() -> None:
+def test_catastrophic_backtracking_is_avoided() -> None:
     assert places(ban("^(d+)+$"), "d" * 200 + "x")[0] == ["n1"]
 
 
-def test_an_unreadable_pattern_is_ignored_and_told_with_the_reason() -> None:
+def test_invalid_pattern_is_ignored_and_reported() -> None:
     starts, notes = places(ban("db[[:number:]]"))
     assert starts == ["n1"]
     assert any("there is no class [:number:]" in note for note in notes)
 
 
-def test_groups_of_a_pattern_name_the_attribute_of_a_rule() -> None:
+def test_capture_groups_expand_in_rule_attributes() -> None:
     rule = '<rule id="r" score-attribute="weight-%1"><expression id="e" attribute="#uname" operation="defined"/></rule>'
     starts, _ = places(f'<rsc_location id="l" rsc-pattern="^([[:alpha:]]+)[0-9]$">{rule}</rsc_location>'
                        '<rsc_location id="m" rsc="db1" node="n2" score="60"/>')  # fmt: skip

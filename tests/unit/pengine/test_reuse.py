@@ -1,4 +1,4 @@
-"""After a patch only what it touched is read again, however large the document is."""
+"""After a patch, the scheduler parses only the changed parts of the CIB."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def primitive(name: str) -> str:
     return f"{RESOURCES}/primitive[@id='{name}']"
 
 
-def test_after_the_result_of_an_operation_one_history_is_read_and_its_node_put_together() -> None:
+def test_operation_result_reparses_one_history() -> None:
     cluster = Cluster()
     before = cluster.state
     assert cluster.read_after(Create(HISTORY, 1, RESULT)) == 2
@@ -66,7 +66,7 @@ def test_after_the_result_of_an_operation_one_history_is_read_and_its_node_put_t
         ),
     ],
 )
-def test_a_small_change_makes_a_few_parts_be_read(change: Change, read: int) -> None:
+def test_small_change_reparses_few_elements(change: Change, read: int) -> None:
     assert Cluster().read_after(change) == read
 
 
@@ -77,7 +77,7 @@ TEMPLATES = (
 )
 
 
-def test_what_is_made_of_a_template_is_read_again_with_it() -> None:
+def test_template_change_reparses_its_resources() -> None:
     cluster = Cluster()
     cluster.read_after(*(Create(RESOURCES, position, xml) for position, xml in enumerate(TEMPLATES)))
     parameters = b'<instance_attributes id="p"><nvpair id="p-1" name="fake" value="9"/></instance_attributes>'
@@ -97,7 +97,7 @@ def test_a_member_of_a_group_follows_its_template() -> None:
     assert [(item.standard, item.type) for item in group.children] == [("lsb", "httpd")]
 
 
-def test_a_template_that_comes_later_counts_for_what_names_it() -> None:
+def test_template_added_later_applies_to_existing_references() -> None:
     cluster = Cluster()
     cluster.read_after(Create(RESOURCES, 0, GROUP), Create(RESOURCES, 1, TEMPLATES[1]))
     cluster.read_after(Create(RESOURCES, 0, TEMPLATES[0]))
@@ -106,7 +106,7 @@ def test_a_template_that_comes_later_counts_for_what_names_it() -> None:
     assert cluster.state.tags["t"] == ("inside", "a")
 
 
-def test_a_reference_to_nothing_finds_what_comes_with_a_new_section() -> None:
+def test_dangling_reference_resolves_when_its_section_is_added() -> None:
     cluster = Cluster()
     cluster.read_after(Create(primitive("r0"), 0, b'<meta_attributes id-ref="status-2"/>'))
     cluster.read_after(Delete("/cib/status"))
@@ -126,7 +126,7 @@ def test_a_set_that_refers_to_another_follows_it() -> None:
     assert metas["r0"][0].pairs == metas["r1"][0].pairs == (("target-role", "Started"),)
 
 
-def test_a_document_that_is_let_go_leaves_nothing_to_the_cyclic_collector() -> None:
+def test_released_document_leaves_no_reference_cycles() -> None:
     """A worker that loads a large document anew would else have both in memory for long."""
     gc.collect()
     gc.disable()
@@ -140,7 +140,7 @@ def test_a_document_that_is_let_go_leaves_nothing_to_the_cyclic_collector() -> N
         gc.enable()
 
 
-def test_what_leaves_the_document_is_not_kept() -> None:
+def test_removed_elements_are_evicted_from_the_cache() -> None:
     """Results that are replaced all day would otherwise fill the memory."""
     cluster = Cluster()
     cluster.read_after(Create(HISTORY, 1, RESULT))

@@ -1,4 +1,4 @@
-"""Rules: reading them and evaluating them."""
+"""Parsing and evaluation of rules."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_defined_takes_no_value_and_the_others_need_one() -> None:
     assert not holds(expression("eq"), a="1")
 
 
-def test_versions_and_strings_compare_as_such_when_told_so() -> None:
+def test_explicit_version_and_string_comparisons() -> None:
     assert holds(expression("gt", "1.9", type="version"), a="1.10")
     assert holds(expression("lt", "9", type="string"), a="10")
 
@@ -70,7 +70,7 @@ def test_the_value_may_be_that_of_a_parameter_or_a_meta_attribute() -> None:
     assert not holds(expression("eq", "m", **{"value-source": "meta"}), context)
 
 
-def test_conditions_are_joined_by_and_unless_or_is_said() -> None:
+def test_boolean_op_defaults_to_and() -> None:
     both = '<rule id="r"{}><expression id="x" attribute="a" operation="defined"/>' + (
         '<expression id="y" attribute="b" operation="defined"/></rule>'
     )
@@ -80,7 +80,7 @@ def test_conditions_are_joined_by_and_unless_or_is_said() -> None:
     assert not holds("<rule/>"), "a rule without id is malformed"
 
 
-def test_a_date_range_tells_when_it_will_end() -> None:
+def test_date_range_reports_its_next_change() -> None:
     xml = '<rule id="r"><date_expression id="d" operation="in_range" start="1970-01-01" end="1970-01-20"/></rule>'
     context = RuleContext(now=1_000_000)
     assert holds(xml, context)
@@ -105,7 +105,7 @@ def test_a_date_pattern_matches_numbers_and_ranges() -> None:
     assert not holds(xml.format('hours="soon"'))
 
 
-def test_resources_and_operations_can_be_asked_for() -> None:
+def test_resource_and_operation_expressions() -> None:
     context = RuleContext(
         now=0, standard="ocf", provider="heartbeat", type="IPaddr2", operation="monitor", interval_ms=10_000
     )
@@ -137,12 +137,12 @@ def test_dates_come_in_calendar_ordinal_and_week_form(text: str, seconds: int) -
 
 
 @pytest.mark.parametrize("text", ["", "tomorrow", "2026-13-01", "2026-02-30", "2026-01-01 25:61"])
-def test_what_is_no_date_is_refused(text: str) -> None:
+def test_invalid_date_is_rejected(text: str) -> None:
     with pytest.raises(ValueFormatError):
         parse_instant(text)
 
 
-def test_a_month_more_ends_at_the_last_day_that_the_month_has() -> None:
+def test_adding_a_month_clamps_to_its_last_day() -> None:
     assert add_duration(parse_instant("2026-01-31"), Duration(months=1), UTC) == parse_instant("2026-02-28")
 
 
@@ -165,7 +165,7 @@ def date_rule(attributes: str, inside: str = "") -> str:
         ('operation="gt" start="2026-03-02 11:59:59Z" end="2020-01-01"', True, None),
     ],
 )
-def test_both_ends_of_a_range_belong_to_it_and_the_bounds_of_gt_and_lt_do_not(
+def test_ranges_are_inclusive_and_gt_and_lt_are_exclusive(
     expression_text: str, expected: bool, recheck: int | None
 ) -> None:
     context = RuleContext(now=NOON)
@@ -173,7 +173,7 @@ def test_both_ends_of_a_range_belong_to_it_and_the_bounds_of_gt_and_lt_do_not(
     assert context.recheck_at == recheck
 
 
-def test_times_without_a_date_are_those_of_each_day() -> None:
+def test_times_without_a_date_apply_daily() -> None:
     office = date_rule('operation="in_range" start="09:00Z" end="17:00Z"')
     rule = parse_rule(etree.fromstring(office))
     for day in range(3):
@@ -203,7 +203,7 @@ def test_a_malformed_date_condition_never_passes(attributes: str, inside: str) -
     assert not holds(date_rule(attributes, inside), RuleContext(now=NOON))
 
 
-def test_months_are_counted_by_the_calendar_of_the_place_where_the_range_starts() -> None:
+def test_months_are_added_in_the_time_zone_of_the_range_start() -> None:
     # There it is the first of February already, in UTC still January.
     xml = date_rule('start="2026-02-01 00:30 +02:00"', '<duration id="l" months="1"/>')
     last = parse_instant("2026-03-01 00:30 +02:00")
@@ -228,12 +228,12 @@ def test_numbers_of_more_than_64_bits_are_compared_as_text() -> None:
     assert holds(expression("lt", "5", type="integer"), a="20000000000000000000")
 
 
-def test_what_is_no_interval_fits_no_operation() -> None:
+def test_invalid_interval_matches_no_operation() -> None:
     context = RuleContext(now=0, operation="start")
     assert not holds('<rule id="r"><op_expression id="e" name="start" interval="soon"/></rule>', context)
 
 
-def test_a_rule_inside_another_may_be_a_reference_but_not_to_the_one_around_it() -> None:
+def test_nested_rule_references_cannot_be_circular() -> None:
     rules = etree.fromstring(
         '<x><rule id="r"><rule id-ref="s"/></rule><rule id="s"/><rule id="t"><rule id-ref="t"/></rule></x>'
     )

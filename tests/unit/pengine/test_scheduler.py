@@ -1,4 +1,4 @@
-"""What the scheduler's door promises: determinism, reasons, graphs that can be carried out."""
+"""The scheduler's public interface returns deterministic results, explanations and executable graphs."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_an_action_carries_parameters_and_settings() -> None:
     assert (monitor.resource.id, monitor.resource.provider) == ("vip", "heartbeat")
 
 
-def test_the_ledger_adds_up_to_the_score_that_decided() -> None:
+def test_ledger_sums_to_the_final_score() -> None:
     outcome = outcome_of(FENCED)
     entries = outcome.ledger.explain("vip", "n1")
     assert [(entry.source, entry.constraint, entry.amount) for entry in entries] == [("location", "prefer", 50)]
@@ -81,7 +81,7 @@ def test_without_a_fence_device_the_notes_say_why_nothing_starts() -> None:
     assert any("no fence device is configured" in note for note in outcome.notes)
 
 
-def test_a_constraint_about_something_unknown_is_ignored_and_told() -> None:
+def test_constraint_on_an_unknown_object_is_ignored_and_reported() -> None:
     outcome = outcome_of("option stonith-enabled=false\nnode n1\nprimitive a ocf:x:y\norder o Mandatory b a\n")
     assert any("constraint o is ignored: there is no resource 'b'" in note for note in outcome.notes)
     assert action(outcome.graph, "a_start_0").node_name == "n1"
@@ -95,7 +95,7 @@ def test_one_state_serves_many_runs_with_the_same_result() -> None:
 
 
 @pytest.mark.parametrize("failed_at", [999_980, 999_900])  # the second: it counts for this one second more
-def test_time_that_changes_a_decision_is_told(failed_at: int) -> None:
+def test_next_recheck_time_is_reported(failed_at: int) -> None:
     text = f"""
 option stonith-enabled=false
 node n1
@@ -174,7 +174,7 @@ def clusters(draw: st.DrawFn) -> str:
 
 @settings(max_examples=60, deadline=None)
 @given(clusters())
-def test_a_graph_can_be_carried_out_and_leads_to_a_state_that_needs_nothing(text: str) -> None:
+def test_executing_the_graph_reaches_a_stable_state(text: str) -> None:
     root, now = build(text)
     cluster = read_cluster(unpack_element(root), now)
     decide(cluster)
@@ -184,7 +184,7 @@ def test_a_graph_can_be_carried_out_and_leads_to_a_state_that_needs_nothing(text
     assert [item.task_key for synapse in again.graph.synapses if not synapse.inputs for item in synapse.actions] == []
 
 
-def test_what_waits_for_something_that_nobody_does_names_it() -> None:
+def test_unsatisfiable_dependency_is_named() -> None:
     """As Pacemaker: a start that is blocked late, because of a colocation, leaves its monitor in the graph."""
     root, now = build(
         """option stonith-enabled=false
@@ -207,7 +207,7 @@ history n1 d monitor 7"""
     assert 'operation_key="d_start_0" on_node="n1"' in graph_to_xml(graph)
 
 
-def test_a_guest_that_is_said_to_host_itself_is_decided_about_nevertheless() -> None:
+def test_self_hosting_guest_does_not_break_scheduling() -> None:
     root, now = build("node guest\nprimitive vm ocf:heartbeat:Dummy meta remote-node=guest\nhistory guest vm start 0")
     state = root.find("status/node_state")
     listed = root.find("configuration/nodes")
@@ -219,7 +219,7 @@ def test_a_guest_that_is_said_to_host_itself_is_decided_about_nevertheless() -> 
     assert simulate(outcome.cluster, outcome.graph).complete
 
 
-def test_a_resource_whose_name_is_taken_is_ignored_and_told() -> None:
+def test_duplicate_resource_name_is_ignored_and_reported() -> None:
     root, now = build(
         "option stonith-enabled=false\nnode n1\nprimitive r ocf:heartbeat:Dummy\nprimitive s ocf:heartbeat:Dummy"
     )
@@ -246,7 +246,7 @@ def test_a_connection_that_was_removed_may_have_the_name_of_a_group() -> None:
     assert outcome.placements["r"].node == "n1"
 
 
-def test_a_bundle_of_whose_parts_one_exists_already_is_ignored_and_told() -> None:
+def test_bundle_with_an_implicit_id_conflict_is_ignored_and_reported() -> None:
     root, now = build("option stonith-enabled=false\nnode n1\nprimitive b-podman-0 ocf:heartbeat:Dummy")
     resources = root.find("configuration/resources")
     assert resources is not None
@@ -256,7 +256,7 @@ def test_a_bundle_of_whose_parts_one_exists_already_is_ignored_and_told() -> Non
     assert "bundle b is ignored: its implicit resource id b-podman-0 is already in use" in outcome.notes
 
 
-def test_parameters_whose_names_no_attribute_can_have_go_into_elements_of_the_graph() -> None:
+def test_parameters_with_invalid_xml_names_become_child_elements() -> None:
     root, now = build(
         "option stonith-enabled=false\nnode n1\nprimitive r ocf:heartbeat:Dummy params plain=1 2nd=2 dotted.name-x=3"
     )

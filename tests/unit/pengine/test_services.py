@@ -1,4 +1,4 @@
-"""What a part of the cluster without quorum says of a service that does not run in it."""
+"""The state that a partition without quorum reports for a service that it does not run."""
 
 import pytest
 
@@ -27,11 +27,11 @@ def told(root):
 
 
 @pytest.mark.parametrize(("others", "state"), [("lost", "unknown"), ("offline", "waits")])
-def test_it_is_known_to_wait_only_if_the_others_have_left(others, state) -> None:
+def test_state_is_known_only_if_the_other_nodes_left_cleanly(others, state) -> None:
     assert told(read(MINORITY.format(others=others)).root).state == state
 
 
-def test_a_controller_that_has_begun_anew_does_not_know_what_the_others_do() -> None:
+def test_state_is_unknown_after_a_controller_restart() -> None:
     root = read(MINORITY.format(others="")).root
     for state in root.xpath("status/node_state[@uname!='n1']"):
         state.getparent().remove(state)

@@ -1,4 +1,4 @@
-"""What a stage finds out about a resource is written by this stage, and only read by the others."""
+"""Each scheduler stage writes only its own resource fields."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def written(tree: ast.AST) -> Iterator[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("path", sorted(SOURCES.rglob("*.py")), ids=lambda path: str(path.relative_to(SOURCES)))
-def test_each_stage_writes_its_own(path: Path) -> None:
+def test_each_stage_writes_only_its_own_fields(path: Path) -> None:
     module = ".".join(path.relative_to(SOURCES).with_suffix("").parts)
     others = {
         f"{value}.{field}"

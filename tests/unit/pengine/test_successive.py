@@ -1,4 +1,4 @@
-"""Which resources the next decision goes into: those that something has changed for, and what is tied to them."""
+"""Incremental scheduling evaluates only changed resources and the resources related to them."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def actions(outcome: Outcome) -> list[str]:
     return sorted(f"{action.task_key} {action.node_name}" for action in steps if action.node_name)
 
 
-def test_where_nothing_has_changed_nothing_is_looked_at() -> None:
+def test_unchanged_cluster_evaluates_nothing() -> None:
     assert looked_at(Cluster().after(CLUSTER)) == set()
 
 
@@ -102,16 +102,16 @@ def test_where_nothing_has_changed_nothing_is_looked_at() -> None:
         ("primitive other ocf:heartbeat:Dummy", {"other"}),
     ],
 )
-def test_what_has_changed_is_looked_at_with_all_that_is_tied_to_it(line: str, resources: set[str]) -> None:
+def test_changed_and_related_resources_are_evaluated(line: str, resources: set[str]) -> None:
     assert looked_at(Cluster().after_adding(line)) == resources
 
 
 @pytest.mark.parametrize("line", ["option no-quorum-policy=freeze", "defaults rsc migration-threshold=5", "quorum no"])
-def test_what_may_concern_everything_lets_everything_be_looked_at(line: str) -> None:
+def test_global_change_evaluates_everything(line: str) -> None:
     assert looked_at(Cluster().after_adding(line)) == {"vip", "web", "db", "logs"}
 
 
-def test_what_has_to_be_done_is_looked_at_until_it_is_done() -> None:
+def test_resource_is_evaluated_until_its_actions_complete() -> None:
     cluster = Cluster()
     failed = cluster.after_adding("history n2 db monitor=10000 7")
     assert actions(failed) == ["db_monitor_10000 n2", "db_start_0 n2", "db_stop_0 n2"]
@@ -121,7 +121,7 @@ def test_what_has_to_be_done_is_looked_at_until_it_is_done() -> None:
     assert looked_at(cluster.after_adding()) == set()
 
 
-def test_a_node_that_is_gone_concerns_only_what_was_there() -> None:
+def test_departed_node_affects_only_its_resources() -> None:
     lost = Cluster().after_adding(LOST)
     assert (looked_at(lost), actions(lost)) == (set(), [])
     lost = Cluster().after_adding(LOST.replace("n3", "n2"))
@@ -129,7 +129,7 @@ def test_a_node_that_is_gone_concerns_only_what_was_there() -> None:
     assert "db_start_0 n3" in actions(lost)
 
 
-def test_with_fencing_a_node_that_is_off_concerns_the_clones_that_were_there() -> None:
+def test_with_fencing_an_offline_node_affects_its_clones() -> None:
     """Nobody knows whether an instance is still active on it."""
     device = "primitive device stonith:fence_dummy\nhistory n1 device start 0\n"
     device += "history n2 device monitor 7\nhistory n3 device monitor 7\n"
@@ -160,13 +160,13 @@ history n4 db start 0
 """
 
 
-def test_of_a_clone_that_loses_the_promoted_instance_only_its_heir_is_looked_at() -> None:
+def test_loss_of_the_promoted_instance_evaluates_only_its_successor() -> None:
     lost = Cluster(PROMOTABLE).after_adding(LOST.replace("expected=down", "expected=member"))
     assert {name for name in lost.cluster.by_id if ":" in name} == {"db:2", "db:3"}
     assert actions(lost) == ["db_promote_0 n4", "stonith-n3-reboot n3"]
 
 
-def test_a_node_that_comes_concerns_everything() -> None:
+def test_joining_node_affects_everything() -> None:
     cluster = Cluster(CLUSTER + LOST)
     assert looked_at(cluster.after(CLUSTER)) == {"vip", "web", "db", "logs"}
 
@@ -187,14 +187,14 @@ history n2 c monitor 7
 """
 
 
-def test_what_goes_where_least_is_follows_when_others_move() -> None:
+def test_balanced_resources_are_reevaluated_when_others_move() -> None:
     """Without stickiness all three are spread evenly, in their order: the second one takes the place of the first."""
     moved = Cluster(EVEN).after_adding("location ban a -INFINITY n1")
     assert looked_at(moved) == {"a", "b", "c"}
     assert [step for step in actions(moved) if "start" in step] == ["a_start_0 n2", "b_start_0 n1"]
 
 
-def test_what_is_left_out_still_counts_on_its_node() -> None:
+def test_skipped_resources_still_count_towards_node_load() -> None:
     cluster = Cluster(EVEN.replace("node n2", "node n2\ndefaults rsc resource-stickiness=1"))
     added = cluster.after_adding("primitive d ocf:heartbeat:Dummy")
     assert looked_at(added) == {"d"}

@@ -1,4 +1,4 @@
-"""Scores, booleans, durations, versions and node names as a CIB spells them."""
+"""Parsing of scores, booleans, durations, versions and node names."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ SCORES = st.integers(MINUS_INFINITY, INFINITY)
         ("-99999999999999999999", MINUS_INFINITY),
     ],
 )
-def test_a_score_is_its_leading_number_within_the_infinities(text: str, score: int) -> None:
+def test_score_is_its_leading_number_clamped_to_infinity(text: str, score: int) -> None:
     assert parse_score(text) == score
 
 
 @pytest.mark.parametrize("text", ["", "infinity", "much", "-"])
-def test_what_is_no_score_is_refused_with_what_was_expected(text: str) -> None:
+def test_invalid_score_is_rejected(text: str) -> None:
     with pytest.raises(ValueFormatError) as caught:
         parse_score(text)
     assert caught.value.value == text
@@ -76,7 +76,7 @@ def test_true_has_many_spellings(text: str) -> None:
     assert is_true(text)
 
 
-def test_what_is_no_boolean_counts_as_the_default() -> None:
+def test_invalid_boolean_uses_the_default() -> None:
     assert boolean_or("maybe", True) is True
     assert is_true("maybe") is False
     with pytest.raises(ValueFormatError):
@@ -106,14 +106,14 @@ def test_durations_are_in_seconds_unless_they_name_another_unit(text: str, milli
 
 
 @pytest.mark.parametrize("text", ["", "soon", "10 parsecs", "P", "PT", "PT5X", "P5"])
-def test_what_is_no_duration_is_refused(text: str) -> None:
+def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(ValueFormatError):
         parse_interval_ms(text)
     assert interval_ms_or(text, 3) == 3
 
 
 @pytest.mark.parametrize(("milliseconds", "seconds"), [(0, 0), (1, 1), (999, 1), (1499, 1), (1500, 2)])
-def test_milliseconds_are_rounded_but_never_to_nothing(milliseconds: int, seconds: int) -> None:
+def test_milliseconds_never_round_to_zero(milliseconds: int, seconds: int) -> None:
     assert milliseconds_to_seconds(milliseconds) == seconds
 
 

@@ -1,4 +1,4 @@
-"""The worker: one document, patches, decisions, refusals."""
+"""The scheduler's worker process loads a CIB, applies patches and returns graphs or errors."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def keys(outcome: wire.WorkerReply) -> set[tuple[str, str | None]]:
     return {(action.task_key, action.node_name) for synapse in outcome.graph.synapses for action in synapse.actions}
 
 
-def test_a_decision_is_answered_with_the_graph() -> None:
+def test_request_returns_a_graph() -> None:
     (outcome,) = ask(Worker(), LoadDocument(document(TEXT)), Schedule(7, NOW))
     assert keys(outcome) == {
         ("vip_monitor_0", "n1"),
@@ -54,7 +54,7 @@ def test_a_decision_is_answered_with_the_graph() -> None:
     assert outcome.request == 7
 
 
-def test_a_patch_leads_to_the_decision_that_the_patched_document_would_get() -> None:
+def test_patch_gives_the_same_graph_as_the_patched_document() -> None:
     before, after = document(TEXT), document(TEXT.replace("node n1", "node n1 standby=on"), "2")
     patch = diff(Document.from_bytes(before), Document.from_bytes(after))
     patched = ask(Worker(), LoadDocument(before), ApplyPatch(patch), Schedule(1, NOW))
@@ -73,7 +73,7 @@ def status_patches(before: bytes, count: int) -> list[ApplyPatch]:
     return patches
 
 
-def test_patches_are_read_once_when_something_is_to_be_decided(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_patches_are_parsed_once_on_demand(monkeypatch: pytest.MonkeyPatch) -> None:
     """Each result of an operation is a patch; what it touched is read for a decision, not for each of them."""
     read = 0
     original = LiveDocument.state
@@ -93,7 +93,7 @@ def test_patches_are_read_once_when_something_is_to_be_decided(monkeypatch: pyte
     assert keys(answers[0]) == keys(answers[1]) == keys(ask(Worker(), LoadDocument(before), Schedule(1, NOW))[0])
 
 
-def test_nothing_is_decided_on_a_document_that_is_older_than_the_askers() -> None:
+def test_stale_document_is_not_scheduled() -> None:
     before = document(TEXT)
     asked = Schedule(1, NOW, version=(0, 1, 2))
     (refused,) = ask(Worker(), LoadDocument(before), *status_patches(before, 1), asked)
@@ -109,7 +109,7 @@ def changed(text: str = "node n1 standby=on") -> tuple[bytes, ApplyPatch, str]:
     return before, ApplyPatch(diff(Document.from_bytes(before), after)), after.configuration_digest()
 
 
-def test_nothing_is_decided_on_a_configuration_that_patches_made_another_one_than_the_askers() -> None:
+def test_mismatched_configuration_is_not_scheduled() -> None:
     before, patch, digest = changed()
     asked = Schedule(1, NOW, version=(0, 2, 0), configuration=digest)
     assert isinstance(ask(Worker(), LoadDocument(before), patch, asked)[0], Outcome)
@@ -118,7 +118,7 @@ def test_nothing_is_decided_on_a_configuration_that_patches_made_another_one_tha
     assert refused == Refused(1, "the scheduler's configuration at version 0.2.0 differs from the controller's")
 
 
-def test_a_patch_that_the_loaded_document_contains_already_changes_nothing() -> None:
+def test_already_applied_patch_is_ignored() -> None:
     """The controller's document may be ahead of the patches that are on their way when it is loaded."""
     _, patch, digest = changed()
     newer = document(TEXT.replace("node n1", "node n1 standby=on"), "2")
@@ -126,11 +126,11 @@ def test_a_patch_that_the_loaded_document_contains_already_changes_nothing() -> 
     assert isinstance(answer, Outcome)
 
 
-def test_without_a_document_there_is_a_refusal_with_the_reason() -> None:
+def test_request_without_a_document_is_rejected() -> None:
     assert ask(Worker(), Schedule(3, NOW)) == [Refused(3, "no CIB has been loaded")]
 
 
-def test_a_document_that_is_no_xml_is_refused_until_a_good_one_comes() -> None:
+def test_invalid_xml_blocks_requests_until_a_valid_document_is_loaded() -> None:
     worker = Worker()
     first, second = ask(worker, LoadDocument(b"<cib"), Schedule(1, NOW), Schedule(2, NOW))
     assert isinstance(first, Refused)
@@ -140,7 +140,7 @@ def test_a_document_that_is_no_xml_is_refused_until_a_good_one_comes() -> None:
     assert isinstance(third, Outcome)
 
 
-def test_a_patch_from_another_version_is_refused_and_nothing_is_decided_on_the_wrong_document() -> None:
+def test_patch_for_another_version_blocks_scheduling() -> None:
     older, newer = document(TEXT, "5"), document(TEXT.replace("10s", "20s"), "6")
     patch = diff(Document.from_bytes(older), Document.from_bytes(newer))
     (answer,) = ask(Worker(), LoadDocument(document(TEXT)), ApplyPatch(patch), Schedule(1, NOW))
@@ -148,12 +148,12 @@ def test_a_patch_from_another_version_is_refused_and_nothing_is_decided_on_the_w
     assert "patch" in answer.reason
 
 
-def test_a_graph_survives_the_wire() -> None:
+def test_graph_round_trip() -> None:
     graph = schedule(unpack(Document.from_bytes(document(TEXT))), NOW).graph
     assert decode_graph(encode_graph(graph)) == graph
 
 
-def test_every_field_of_an_action_survives_the_wire() -> None:
+def test_every_action_field_round_trips() -> None:
     about = ResourceRef("db:1", "ocf", "heartbeat", "pgsql", "clone:db:1", "primitive")
     action = Action(
         7, RSC_OP, "start", "db_start_0", "n1", "1", "router", "db:1_start_0", "cancel", 12, about,
@@ -166,12 +166,12 @@ def test_every_field_of_an_action_survives_the_wire() -> None:
 
 
 @pytest.mark.parametrize("value", [[], "graph", [1, 2], {"synapses": []}, [0, 0, 0, "", "", 0, 0, None, [[0]], "", ""]])
-def test_what_is_no_graph_is_refused(value: object) -> None:
+def test_invalid_graph_is_rejected(value: object) -> None:
     with pytest.raises(WireError, match="not a transition graph"):
         decode_graph(msgspec.msgpack.encode(value))
 
 
-def test_the_process_answers_on_its_standard_output_and_ends_with_its_input() -> None:
+def test_process_replies_on_stdout_and_exits_at_eof() -> None:
     requests = (LoadDocument(document(TEXT)), Schedule(1, NOW))
     frames = b"".join(encode_frame(wire.encode_request(request)) for request in requests)
     done = subprocess.run([sys.executable, "-m", "pengine"], input=frames, capture_output=True, timeout=60, check=True)
@@ -180,7 +180,7 @@ def test_the_process_answers_on_its_standard_output_and_ends_with_its_input() ->
     assert done.stderr == b""
 
 
-def test_the_process_refuses_what_is_not_its_protocol() -> None:
+def test_process_rejects_protocol_violations() -> None:
     done = subprocess.run(
         [sys.executable, "-m", "pengine"], input=encode_frame(b"hello"), capture_output=True, timeout=60, check=False
     )

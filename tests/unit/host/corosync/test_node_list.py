@@ -1,4 +1,4 @@
-"""The list of nodes in corosync.conf, and what follows their number."""
+"""The node list in corosync.conf, and the quorum settings that depend on it."""
 
 import pytest
 
@@ -27,19 +27,19 @@ def test_two_node_follows_the_number_of_nodes():
     assert parse(ONE).get("totem.cluster_name") == "my_shop"
 
 
-def test_what_else_decides_between_two_keeps_two_node_off():
+def test_other_tiebreakers_keep_two_node_off():
     with_third = with_device(added(ONE, 2), Device("q"))
     assert (votes(with_third), votes(added(with_device(ONE, Device("q")), 2))) == (("0", 2), ("", 2))
     assert without_device(with_third) == added(ONE, 2)
     assert votes(added(with_value(ONE, "quorum.auto_tie_breaker", "1"), 2)) == ("", 2)
 
 
-def test_expected_votes_that_are_given_follow_too():
+def test_explicit_expected_votes_is_updated():
     text = added(added(with_value(ONE, "quorum.expected_votes", "1"), 2), 3)
     assert parse(node_list.without_node(text, "n1")).get("quorum.expected_votes") == "2"
 
 
-def test_an_id_is_above_all_that_were_given():
+def test_new_node_id_exceeds_all_earlier_ids():
     assert [node.id for node in node_list.listed(parse(added(added(ONE, 2, wanted_id=7), 3)))] == [1, 7, 8]
 
 
@@ -51,11 +51,11 @@ def test_an_id_is_above_all_that_were_given():
         ("n2", {0: "a"}, "2 links"),
     ],
 )
-def test_a_node_that_does_not_fit_is_refused(name, addresses, told):
+def test_incompatible_node_is_rejected(name, addresses, told):
     with pytest.raises(BadConf, match=told):
         node_list.with_node(ONE, name, addresses)
 
 
-def test_only_a_file_that_counts_versions_gets_the_next():
+def test_config_version_is_incremented_only_if_present():
     assert parse(node_list.with_next_version(ONE)).get("totem.config_version") == "2"
     assert node_list.with_next_version("totem {\n}\n") == "totem {\n}\n"

@@ -1,4 +1,4 @@
-"""What is ordered of the members for a change of corosync.conf, and when nothing is."""
+"""Distribution of corosync.conf changes to the members, and its preconditions."""
 
 from functools import reduce
 from types import SimpleNamespace
@@ -81,14 +81,14 @@ def members(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(("listed", "running"), [(2, 1), (3, 2)])
-def test_no_node_is_added_where_the_members_would_lose_quorum_by_it(members, listed, running):
+def test_adding_a_node_must_preserve_quorum(members, listed, running):
     cluster = members(listed, running)
     with pytest.raises(Failure, match=f"no quorum with the new list.*start n{listed} first"):
         Rollout(cluster).change(lambda text: added(text, 9))
     assert cluster.done == []
 
 
-def test_a_member_goes_only_where_the_others_keep_quorum(members):
+def test_removing_a_node_must_preserve_quorum(members):
     with pytest.raises(Failure, match="no quorum when n2 has stopped"):
         Rollout(members(3, 2)).remove("n2")
     for listed, running, name in ((3, 2, "n3"), (2, 2, "n2")):
@@ -97,7 +97,7 @@ def test_a_member_goes_only_where_the_others_keep_quorum(members):
         assert [len(step) for step in cluster.done] == [listed - 1], "the daemons order the reload"
 
 
-def test_corosync_is_not_told_unless_all_have_written(members):
+def test_corosync_reloads_only_after_all_nodes_have_written(members):
     cluster = members(2, 2)
     cluster.problem = "its disk is full"
     with pytest.raises(Failure, match="some members rejected the change"):
@@ -105,14 +105,14 @@ def test_corosync_is_not_told_unless_all_have_written(members):
     assert "reload" not in cluster.done
 
 
-def test_a_corosync_that_would_keep_its_files_stops_a_change(members):
+def test_corosync_running_without_pacekeeper_blocks_a_change(members):
     cluster = members(3, 2)
     cluster.tell("n1", ring=("n1", "n2", "n3"))
     with pytest.raises(Failure, match="Corosync is running without Pacekeeper on n3"):
         Rollout(cluster).rotate_key()
 
 
-def test_while_the_key_changes_a_node_asks_at_once_for_what_it_has_missed(members):
+def test_key_rotation_temporarily_lowers_miss_count_const(members):
     cluster = members(2, 2)
     rollout = Rollout(cluster)
     before = rollout.text
@@ -121,14 +121,14 @@ def test_while_the_key_changes_a_node_asks_at_once_for_what_it_has_missed(member
     assert (cluster.done[1::2], cluster.texts[-1]) == (["reload"] * 2, before)
 
 
-def test_another_cipher_is_not_put_in_force_along_with_something_else(members):
+def test_cipher_change_is_not_applied_with_another_change(members):
     cluster = members(2, 2)
     cluster.tell("n1", not_in_force=("totem.crypto_cipher",))
     with pytest.raises(Failure, match="may cause the loss of a node"):
         Rollout(cluster).change(lambda text: added(text, 3))
 
 
-def test_a_node_moves_by_being_unlisted_for_a_moment(members):
+def test_address_change_removes_and_readds_the_node(members):
     cluster = members(2, 1)
     Rollout(cluster).move("n2", {0: "10.0.0.7"})
     first = ("n1", "10.0.0.1")

@@ -1,4 +1,4 @@
-"""The files of a cluster that begins, and what becomes of them on other machines."""
+"""The initial configuration files of a cluster, and their adaptation for joining nodes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def read(text: str) -> HaConfig:
     return found.config
 
 
-def test_a_first_node_has_files_without_any_fault() -> None:
+def test_first_node_gets_valid_files() -> None:
     config = read(ha_cf("n1", HERE))
     assert config.nodes == ("n1",)
     assert len(config.links) == 2
@@ -41,7 +41,7 @@ def test_a_new_node_is_offered_each_link_once() -> None:
     assert offers(read(group), HERE) == [LinkOffer("mcast", "eth0", "10.0.0.1", 24, 1500, 695, 695, "225.0.100.1", 2)]
 
 
-def test_a_new_node_has_its_own_names_of_interfaces() -> None:
+def test_new_node_uses_its_own_interface_names() -> None:
     text = (
         "node eth0 n2  # eth0\nbcast eth0 eth1 # eth0\n UCAST eth0 10.0.0.2\nmcast eth1 225.0.0.1 694 1 0\n"
         "ucast eth0 eth1\nping eth0\n"

@@ -1,4 +1,4 @@
-"""What `crm cluster init` asks, what it takes from its options, and where it refuses."""
+"""Prompts, options and errors of `crm cluster init`."""
 
 from __future__ import annotations
 
@@ -62,14 +62,14 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
     return entered
 
 
-def test_a_person_is_asked_for_what_the_machine_does_not_tell(init: Init) -> None:
+def test_undetectable_settings_are_prompted_for(init: Init) -> None:
     begun, said = init(answers=["10.1.0.0", "eth0", "shop"])
     assert begun == [("shop", ["eth1", "eth0"])]
     assert "eth0: 10.0.0.1, network 10.0.0.0/24" in said
     assert init(answers=["", "", ""])[0] == [("hacluster", ["eth0"])]
 
 
-def test_options_answer_everything(init: Init) -> None:
+def test_options_replace_all_prompts(init: Init) -> None:
     assert init("-y -n shop -i eth0 --interface=10.1.0.1")[0] == [("shop", ["eth0", "eth1"])]
 
 
@@ -85,13 +85,13 @@ def test_options_answer_everything(init: Init) -> None:
         ("everything", "unknown option 'everything'"),
     ],
 )
-def test_what_can_not_be_meant_begins_nothing(init: Init, options: str, why: str) -> None:
+def test_invalid_input_creates_nothing(init: Init, options: str, why: str) -> None:
     begun, said = init(options)
     assert begun == []
     assert why in said
 
 
-def test_a_cluster_that_is_there_is_begun_anew_only_when_that_is_said(init: Init, tmp_path: Path) -> None:
+def test_existing_cluster_is_replaced_only_on_request(init: Init, tmp_path: Path) -> None:
     (tmp_path / "CONFIG").mkdir()
     (tmp_path / "CONFIG/ha.cf").touch()
     begun, said = init("-y -i eth0")

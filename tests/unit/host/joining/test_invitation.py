@@ -1,4 +1,4 @@
-"""Who may come in with a token, and how often."""
+"""Validity and reuse of join tokens."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from host.joining.invitation import TRIES, Invitation
 SECRET, WRONG = b"right", b"wrong"
 
 
-def test_a_token_lets_one_node_in_once() -> None:
+def test_token_admits_one_node_once() -> None:
     invitation = Invitation(SECRET, until=100)
     assert invitation.begin_attempt(SECRET, "n2", 1) == ""
     assert "n2 is currently joining" in invitation.begin_attempt(SECRET, "n3", 2)
@@ -17,7 +17,7 @@ def test_a_token_lets_one_node_in_once() -> None:
     assert invitation.ended(3) == "n2 has joined"
 
 
-def test_a_join_that_was_interrupted_can_be_begun_again_by_the_same_node_alone() -> None:
+def test_only_the_same_node_can_resume_an_interrupted_join() -> None:
     invitation = Invitation(SECRET, until=100)
     assert invitation.begin_attempt(SECRET, "n3", 1) == ""
     invitation.end_attempt(is_member=False)  # before the cluster learned of it
@@ -28,7 +28,7 @@ def test_a_join_that_was_interrupted_can_be_begun_again_by_the_same_node_alone()
     assert invitation.begin_attempt(SECRET, "n2", 2) == ""
 
 
-def test_nobody_comes_in_after_the_time_and_who_is_inside_may_finish() -> None:
+def test_expiry_blocks_new_joins_but_not_a_join_in_progress() -> None:
     invitation = Invitation(SECRET, until=100)
     assert invitation.begin_attempt(SECRET, "n2", 99) == ""
     assert invitation.ended(101) == ""
@@ -37,7 +37,7 @@ def test_nobody_comes_in_after_the_time_and_who_is_inside_may_finish() -> None:
     assert "no longer valid" in invitation.begin_attempt(SECRET, "n2", 101)
 
 
-def test_guessing_ends_the_invitation() -> None:
+def test_wrong_guesses_revoke_the_invitation() -> None:
     invitation = Invitation(SECRET, until=100)
     for _ in range(TRIES):
         assert not invitation.ended(1)
@@ -46,13 +46,13 @@ def test_guessing_ends_the_invitation() -> None:
     assert "no longer valid" in invitation.begin_attempt(SECRET, "n2", 1)
 
 
-def test_an_invitation_for_a_name_is_for_no_other() -> None:
+def test_named_invitation_rejects_other_names() -> None:
     invitation = Invitation(SECRET, until=100, name="n2")
     assert "is for node n2, but this machine is named n3" in invitation.begin_attempt(SECRET, "n3", 1)
     assert invitation.begin_attempt(SECRET, "n2", 1) == ""
 
 
-def test_a_withdrawn_invitation_is_over_at_once() -> None:
+def test_revocation_is_immediate() -> None:
     invitation = Invitation(SECRET, until=100)
     invitation.withdraw()
     assert invitation.ended(1)

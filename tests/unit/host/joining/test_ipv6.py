@@ -1,4 +1,4 @@
-"""Beginning and joining a cluster whose links are of IPv6."""
+"""Creating and joining a cluster over IPv6."""
 
 from pathlib import Path
 from types import SimpleNamespace
@@ -25,26 +25,26 @@ def offer(address: str, device: str = "eth0") -> LinkOffer:
     return LinkOffer("ucast", device, address, 64, 1500, 694, 694)
 
 
-def test_a_cluster_begins_with_ipv6_only_where_there_is_no_ipv4() -> None:
+def test_init_uses_ipv6_only_without_ipv4() -> None:
     assert networks([IPV4, GLOBAL, LOCAL, OTHER_LOCAL]) == [IPV4]
     assert networks([GLOBAL, SECOND, LOCAL, OTHER_LOCAL]) == [GLOBAL]
     assert networks([LOCAL, OTHER_LOCAL]) == [LOCAL, OTHER_LOCAL]
 
 
-def test_each_family_of_an_interface_is_offered_with_the_address_that_the_node_has_there() -> None:
+def test_each_address_family_of_an_interface_is_offered() -> None:
     config = read(ha_cf("n1", [IPV4, GLOBAL]))
     found = offers(config, [IPV4, SECOND, GLOBAL, LOCAL], {config.links[1]: "fd00::1"})
     assert [link.address for link in found] == ["10.0.0.1", "fd00::1"]
     assert len(offers(config, [IPV4, LOCAL], {config.links[1]: ""})) == 1
 
 
-def test_a_new_machine_joins_by_a_lasting_address() -> None:
+def test_new_node_uses_a_permanent_address() -> None:
     assert interface_for(offer("fd00::2"), [IPV4, GLOBAL, LOCAL], "fd00::9a3c:1", "") == GLOBAL
     assert interface_for(offer("fd00::2"), [IPV4, LOCAL], "fe80::1", "") == LOCAL
     assert interface_for(offer("fd00::2"), [IPV4, LOCAL], "", "") is None
 
 
-def test_a_link_local_link_is_where_the_inviting_node_was_reached_or_has_the_same_name() -> None:
+def test_link_local_interface_is_chosen_by_connection_or_name() -> None:
     both = [LOCAL, OTHER_LOCAL]
     assert interface_for(offer("fe80::2"), both, "", "eth1") == OTHER_LOCAL
     assert interface_for(offer("fe80::2", "eth1"), both, "", "") == OTHER_LOCAL
@@ -52,14 +52,14 @@ def test_a_link_local_link_is_where_the_inviting_node_was_reached_or_has_the_sam
     assert interface_for(offer("fe80::2", "ens3"), both, "", "") is None
 
 
-def test_zones_get_the_new_machines_names_too() -> None:
+def test_zone_ids_use_the_interface_names_of_the_new_node() -> None:
     text = "ucast6 eth0 fe80::1%eth0\nmcast6 eth1 ff12::1 694 1 0\nping fe80::9%eth1,FE80::8%eth0 # 5%eth0\n"
     assert with_interface_names(text, {"eth0": "eth1", "eth1": "ens3"}) == (
         "ucast6 eth1 fe80::1%eth1\nmcast6 ens3 ff12::1 694 1 0\nping fe80::9%ens3,FE80::8%eth1 # 5%eth0\n"
     )
 
 
-def test_a_name_is_wrong_only_in_a_family_of_which_the_nodes_address_is_known() -> None:
+def test_name_resolution_is_checked_only_for_known_address_families() -> None:
     assert not list(about_resolving("a", "b", ["fd00::2"], ["10.0.0.2", "fe80::2"]))
     (finding,) = about_resolving("a", "b", ["10.0.0.2", "fd00::3"], ["fe80::2", "fd00::2"])
     assert finding.text == "on a, the name b resolves to fd00::3, which does not belong to b"
@@ -75,17 +75,17 @@ def test_a_name_is_wrong_only_in_a_family_of_which_the_nodes_address_is_known() 
         ("10.0.0.1:9900", ("10.0.0.1", 9900)),
     ],
 )
-def test_the_place_of_an_invitation_is_read(word: str, place: tuple[str, int]) -> None:
+def test_invitation_address_is_parsed(word: str, place: tuple[str, int]) -> None:
     assert parse_endpoint(word) == place
 
 
 @pytest.mark.parametrize("word", ["fe80::1", "[fd00::1]:", "[fd00::1", "[fd00::1]9900"])
-def test_what_is_no_place_is_refused(word: str) -> None:
+def test_invalid_invitation_address_is_rejected(word: str) -> None:
     with pytest.raises(CommandError, match="expected"):
         parse_endpoint(word)
 
 
-def test_a_version_that_knows_only_ipv4_is_told_why_it_cannot_join(tmp_path: Path, monkeypatch) -> None:
+def test_ipv4_only_version_is_rejected_with_a_reason(tmp_path: Path, monkeypatch) -> None:
     running = SimpleNamespace(state=lambda: SimpleNamespace(members=("n1",)))
     monkeypatch.setattr(member_admission, "LiveBackend", lambda: SimpleNamespace(client=lambda: running))
     monkeypatch.setattr(member_admission, "read_copy", lambda _backend: None)

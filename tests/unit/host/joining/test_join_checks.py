@@ -1,4 +1,4 @@
-"""What is wrong between a new machine and a cluster, each with what puts it right."""
+"""Compatibility checks for a joining node report each problem with a remedy."""
 
 from __future__ import annotations
 
@@ -20,34 +20,34 @@ LINK = LinkOffer("ucast", "eth0", "10.0.0.1", 24, 1500, 694, 694)
 ALL, SMALL, NOTHING = Heard(True, True, True), Heard(True, False, True), Heard(False, False, False)
 
 
-def test_machines_that_suit_each_other_have_no_findings() -> None:
+def test_compatible_machines_have_no_findings() -> None:
     assert [*about_name("n2.example.com"), *about_versions(NEW, OLD), *about_clocks(NEW, OLD, 5)] == []
     assert list(about_resolving("n1", "n2", ["10.0.0.2"], ["10.0.0.2", "10.1.0.2"])) == []
     assert list(about_resolving("n1", "n2", [], ["10.0.0.2"])) == []
     assert list(about_paths("n2", "n1", [LINK], [ALL], [ALL], [1500])) == []
 
 
-def test_a_name_that_no_node_can_have() -> None:
+def test_invalid_node_name() -> None:
     for name in ("localhost", "localhost.localdomain", "", "n 2"):
         (finding,) = about_name(name)
         assert finding.refuses
         assert "hostnamectl" in finding.remedy
 
 
-def test_clocks_that_differ_by_more_than_the_way_explains() -> None:
+def test_clock_skew_beyond_network_latency() -> None:
     late = msgspec.structs.replace(OLD, clock_ms=NEW.clock_ms + 90_000)
     (finding,) = about_clocks(NEW, late, 20)
     assert "differ by 1 min 30 s" in finding.text
     assert list(about_clocks(NEW, late, 95_000)) == []
 
 
-def test_a_name_that_leads_elsewhere() -> None:
+def test_name_resolves_to_another_address() -> None:
     (finding,) = about_resolving("n1", "n2", ["10.0.0.9"], ["10.0.0.2"])
     assert finding.text == "on n1, the name n2 resolves to 10.0.0.9, which does not belong to n2"
     assert finding.remedy == "add '10.0.0.2 n2' to /etc/hosts on n1, and remove any wrong entry"
 
 
-def test_another_version_is_told_and_does_not_refuse() -> None:
+def test_version_mismatch_is_only_a_warning() -> None:
     (finding,) = about_versions(msgspec.structs.replace(NEW, version="1.3.0"), OLD)
     assert not finding.refuses
 

@@ -11,7 +11,7 @@ from host.joining.messages import Welcome
 from manage.common.tool_error import Failure
 from tests.unit.heartbeat.test_cluster_wide_settings import member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys, write_files
-from tests.unit.host.joining.test_visit import NEW
+from tests.unit.host.joining.test_join_session import NEW
 
 
 def test_pending_edits_on_the_inviting_node():

@@ -19,7 +19,7 @@ from tests.unit.crmsh.shell import run
         ("cluster address 10.0.0.1 everywhere/", "alpha", "expected an IPv4 address"),
     ],
 )
-def test_nothing_is_done_without_a_clear_word(
+def test_leave_requires_confirmation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, line: str, node: str, why: str
 ) -> None:
     monkeypatch.setattr(cluster_leave, "own_name", lambda backend: node)
@@ -31,7 +31,7 @@ def test_nothing_is_done_without_a_clear_word(
     assert ran.cib == TWO_NODES
 
 
-def test_the_only_node_does_not_leave(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_last_node_cannot_leave(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cluster_leave, "own_name", lambda backend: "alpha")
     cib = tmp_path / "cib.xml"
     cib.write_text(TWO_NODES.replace('<node id="beta" uname="beta"/>', ""))

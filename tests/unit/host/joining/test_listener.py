@@ -1,4 +1,4 @@
-"""Who comes through the gate: both sides prove themselves, over real TLS on the loopback."""
+"""The join listener and the new node authenticate each other over TLS on loopback."""
 
 from __future__ import annotations
 
@@ -54,24 +54,24 @@ def opened() -> Iterator[Open]:
     found.end()
 
 
-def test_a_new_machine_says_nothing_to_another_node_than_the_one_that_invited(opened: Open) -> None:
+def test_new_node_sends_nothing_to_an_impostor(opened: Open) -> None:
     with pytest.raises(NotTrusted):
         connect("127.0.0.1", opened.port, JoinToken(bytes(FINGERPRINT_BYTES), SECRET))
 
 
-def test_guessing_ends_the_gate(opened: Open) -> None:
+def test_wrong_guesses_close_the_listener(opened: Open) -> None:
     for _ in range(TRIES):
         with pytest.raises(JoinRefused, match="the token is wrong"):
             opened.knock(b"a guess")
     assert "wrong tokens" in opened.end()
 
 
-def test_the_right_secret_comes_through_to_the_cluster(opened: Open) -> None:
+def test_correct_secret_is_accepted(opened: Open) -> None:
     with pytest.raises(JoinRefused, match="cannot reach the cluster"):  # there is none here
         opened.knock(SECRET)
 
 
-def test_what_is_no_message_harms_nobody(opened: Open) -> None:
+def test_malformed_messages_are_harmless(opened: Open) -> None:
     with socket.create_connection(("127.0.0.1", opened.port)) as plain:
         plain.sendall(b"GET / HTTP/1.0\r\n\r\n")
     with connect("127.0.0.1", opened.port, opened.token) as host:
@@ -80,5 +80,5 @@ def test_what_is_no_message_harms_nobody(opened: Open) -> None:
         opened.knock(b"a guess")
 
 
-def test_a_gate_whose_time_is_over_closes() -> None:
+def test_listener_closes_on_expiry() -> None:
     assert Open(Invitation(SECRET, time.monotonic())).end() == "it expired or was withdrawn"

@@ -1,4 +1,4 @@
-"""What is on a machine that would be in a cluster's way."""
+"""Detection of conflicting cluster software."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 from host.joining.host_facts import other_software
 
 
-def test_other_cluster_software_is_named_whether_it_runs_or_will(tmp_path: Path) -> None:
+def test_running_or_enabled_cluster_software_is_reported(tmp_path: Path) -> None:
     for number, name in enumerate(("corosync", "bash", "corosync", "pacemakerd"), 1):
         (tmp_path / f"proc/{number}").mkdir(parents=True)
         (tmp_path / f"proc/{number}/comm").write_text(f"{name}\n")

@@ -1,4 +1,4 @@
-"""What a join does to the files of a machine, and how all of it is taken back."""
+"""Installation and rollback of a joining node's files."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def content(machine: NodeDirectories) -> dict[str, bytes]:
     return {str(path.relative_to(root)): path.read_bytes() for path in files}
 
 
-def test_another_clusters_files_are_kept_beside_and_its_promises_hold(machine: NodeDirectories) -> None:
+def test_old_cluster_files_are_backed_up_and_membership_counters_are_kept(machine: NodeDirectories) -> None:
     entrance = JoinFiles(machine)
     entrance.put(FILES)
     assert (machine.config / "ha.cf").read_bytes() == b"new"
@@ -66,7 +66,7 @@ def test_a_join_that_failed_leaves_everything_as_it_was(machine: NodeDirectories
     assert content(machine) == before
 
 
-def test_one_that_was_killed_is_taken_back_by_the_next(machine: NodeDirectories) -> None:
+def test_killed_join_is_rolled_back_by_the_next_join(machine: NodeDirectories) -> None:
     before = content(machine)
     JoinFiles(machine).put(FILES)
     (machine.config / "authkeys").unlink()
@@ -77,7 +77,7 @@ def test_one_that_was_killed_is_taken_back_by_the_next(machine: NodeDirectories)
 
 
 @pytest.mark.parametrize("killed_after", range(6))
-def test_it_can_be_killed_after_any_move(
+def test_join_can_be_killed_after_any_rename(
     machine: NodeDirectories, killed_after: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each write and move is one step; none of them loses what was there."""
@@ -101,14 +101,14 @@ def test_it_can_be_killed_after_any_move(
     assert content(machine) == before
 
 
-def test_no_file_is_put_outside_its_place(machine: NodeDirectories) -> None:
+def test_files_cannot_escape_their_directory(machine: NodeDirectories) -> None:
     for name in ("../escaped", "/etc/escaped", "", "a/../../escaped"):
         with pytest.raises(Failure, match="sent a file with the invalid name"):
             JoinFiles(machine).put([File("config", name, b"x", 0o600)])
     assert not (machine.config.parent / "escaped").exists()
 
 
-def test_a_new_node_gets_what_all_nodes_have_in_common(machine: NodeDirectories) -> None:
+def test_new_node_gets_the_shared_files(machine: NodeDirectories) -> None:
     JoinFiles(machine).put([*FILES, File("config", "remote/ca.pem", b"ca", 0o644)])
     assert {(file.place, file.name, file.mode) for file in shared_files(machine)} == {
         ("config", "authkeys", 0o600),
@@ -117,7 +117,7 @@ def test_a_new_node_gets_what_all_nodes_have_in_common(machine: NodeDirectories)
     }
 
 
-def test_what_was_never_begun_is_not_taken_back(machine: NodeDirectories) -> None:
+def test_rollback_without_a_join_does_nothing(machine: NodeDirectories) -> None:
     (machine.state / "heartbeat.state").write_text("torn")
     before = content(machine)
     entrance = JoinFiles(machine)

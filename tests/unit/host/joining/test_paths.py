@@ -1,4 +1,4 @@
-"""Whether datagrams get through between two machines, small and whole ones, each way."""
+"""The connectivity test sends small and full-size datagrams in both directions."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ def everything(_data: bytes) -> bool:
     return True
 
 
-def test_both_sides_know_when_all_was_heard() -> None:
+def test_both_sides_detect_success() -> None:
     sides = play(everything, everything)
     assert all(side.is_over for side in sides)
     assert [side.result([True]) for side in sides] == [(Heard(small=True, whole=True, stream=True),)] * 2
 
 
-def test_one_way_that_is_closed_is_told_from_the_other() -> None:
+def test_one_way_block_is_detected() -> None:
     first, second = play(lambda data: False, everything)
     assert first.result([False]) == (Heard(small=False, whole=False, stream=False),)
     assert second.result([True]) == (Heard(small=True, whole=True, stream=True),)
@@ -43,12 +43,12 @@ def test_one_way_that_is_closed_is_told_from_the_other() -> None:
     assert not second.is_over
 
 
-def test_a_network_that_carries_only_small_packets_is_found() -> None:
+def test_mtu_black_hole_is_detected() -> None:
     first, _ = play(lambda data: len(data) < MTU // 2, everything)
     assert first.result([True]) == (Heard(small=True, whole=False, stream=True),)
 
 
-def test_what_is_not_of_this_test_changes_nothing() -> None:
+def test_unrelated_packets_are_ignored() -> None:
     test = PathTest(MARKER, 0, [MTU], [HEADERS_BYTES])
     for data in (b"", b"PK\x01", bytes(MARKER_BYTES) + bytes(9), MARKER + b"\x01", MARKER + b"\x01\x09\x03\x03"):
         test.receive(data)

@@ -1,4 +1,4 @@
-"""A machine that joins as a remote node: what it is given, what the configuration gets, and when nothing happens."""
+"""Joining and removing remote nodes: certificates, connection resources and errors."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from manage.cib_backend import FileBackend
 from manage.common.tool_error import Failure
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
-from tests.unit.host.joining.test_visit import Stranger
+from tests.unit.host.joining.test_join_session import Stranger
 
 NEW = Machine("db7.example.org", "1", 0, (), knows_remote=True)
 
@@ -102,7 +102,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
         yield Site(tmp_path, listener)
 
 
-def test_the_machine_gets_its_certificate_alone_and_the_cluster_a_connection(site: Site) -> None:
+def test_join_issues_only_a_certificate_and_creates_a_connection(site: Site) -> None:
     (site.member.config / "authkeys").write_text("secret")
     assert site.join().remote.node == "db7"
     files = {path.name: path.stat().st_mode & 0o777 for path in site.machine.config.rglob("*") if path.is_file()}
@@ -132,7 +132,7 @@ def test_a_guest_gets_no_connection(site: Site) -> None:
     assert 'type="remote"' not in site.cib.read_text().partition("<resources>")[2]
 
 
-def test_where_another_machine_answers_nothing_is_configured(site: Site) -> None:
+def test_nothing_is_configured_if_another_machine_answers(site: Site) -> None:
     site.join("db6")
     before, side = site.cib.read_text(), site.side()
     side.files()
@@ -142,7 +142,7 @@ def test_where_another_machine_answers_nothing_is_configured(site: Site) -> None
     assert site.cib.read_text() == before
 
 
-def test_a_machine_can_not_pass_for_a_member(site: Site) -> None:
+def test_remote_node_cannot_impersonate_a_member(site: Site) -> None:
     site.join()
     stolen = site.machine.config / "machines"
     (stolen / "member.pem").write_bytes(issue_for(site.member.config, "db8")[0]["machine.pem"])
@@ -174,7 +174,7 @@ def test_earlier_versions_on_either_side_are_refused(site: Site) -> None:
         site.side().welcome(NEW)
 
 
-def test_nothing_is_given_out_of_turn_and_who_leaves_early_leaves_no_trace(site: Site) -> None:
+def test_out_of_order_requests_and_aborted_joins_change_nothing(site: Site) -> None:
     with pytest.raises(Failure, match="expected LetIn"):
         RemoteJoinSession(site.side(), Stranger(Running()), NEW).run()
     stranger = Stranger(LetIn(()))
@@ -185,11 +185,11 @@ def test_nothing_is_given_out_of_turn_and_who_leaves_early_leaves_no_trace(site:
     assert site.cib.read_text() == TWO_NODES
 
 
-def test_the_invitation_gives_the_name_whatever_the_machine_calls_itself() -> None:
+def test_invitation_name_overrides_the_host_name() -> None:
     assert Invitation(b"s", 10, "db7", "remote").begin_attempt(b"s", "db7.example.org", 0) == ""
 
 
-def test_a_member_that_joins_later_is_given_the_authority(site: Site) -> None:
+def test_later_member_receives_the_ca(site: Site) -> None:
     (site.member.config / "authkeys").write_text("secret")
     JoinFiles(site.machine).put(list(shared_files(site.member)))
     member_context(site.machine.config)
@@ -197,7 +197,7 @@ def test_a_member_that_joins_later_is_given_the_authority(site: Site) -> None:
         machine_context(site.machine.config)
 
 
-def test_a_port_that_is_taken_is_named(site: Site, tmp_path: Path) -> None:
+def test_port_conflict_is_reported(site: Site, tmp_path: Path) -> None:
     (found,) = remote_port_conflicts(site.port, tmp_path)
     assert "pacemaker_remote" in found.remedy
 
@@ -206,7 +206,7 @@ def test_the_unit_runs_the_installed_command() -> None:
     assert "ExecStart=/opt/bin/pacekeeper-remoted\n" in units(Path("/u"), Path("/opt/bin"))[Path("/u") / REMOTE]
 
 
-def test_removing_takes_entry_connection_and_status_away(site: Site) -> None:
+def test_removal_deletes_node_entry_connection_and_status(site: Site) -> None:
     site.join()
     site.cib.write_text(
         site.cib.read_text().replace("</status>", '<node_state id="db7" uname="db7" remote_node="true"/></status>')
@@ -224,13 +224,13 @@ def test_the_resource_of_a_removed_guest_stays(site: Site) -> None:
 
 
 @pytest.mark.parametrize("line", ["add", "backup file", "check", "remove -y beta"])
-def test_what_is_for_members_is_refused_on_the_machine(site: Site, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
+def test_member_commands_are_rejected_on_a_remote_node(site: Site, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
     site.join()
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(site.machine.config))
     assert "this machine is a remote node: run the command on a cluster node" in run(site.cib, f"cluster {line}").err
 
 
-def test_a_member_that_goes_can_give_no_more_orders(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_removed_member_loses_its_remote_credentials(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node_removal.node_service_control, "enable", lambda wanted: True)
     monkeypatch.setattr(node_removal, "release", list)
     node_removal.deconfigure(site.member)

@@ -1,4 +1,4 @@
-"""All members come to have one authority for remote machines."""
+"""All members share one certificate authority (CA) for remote nodes."""
 
 from __future__ import annotations
 
@@ -32,26 +32,26 @@ def files(config: Path, node: str = "") -> dict[str, tuple[bytes, int]]:
     return {path.name: (path.read_bytes(), path.stat().st_mode & 0o777) for path in found}
 
 
-def test_it_is_made_at_first_need_and_given_to_all(config: Path) -> None:
+def test_ca_is_created_on_demand_and_distributed(config: Path) -> None:
     assert share(config, OTHERS, in_use=False) == []
     assert files(config).keys() == {"ca.key", "ca.pem", "member.pem"}
     assert files(config) == files(config, "beta") == files(config, "gamma")
 
 
-def test_a_member_that_was_off_makes_no_second_one(config: Path) -> None:
+def test_returning_member_creates_no_second_ca(config: Path) -> None:
     provide_authority(config.parent / "gamma/ha.d")
     theirs = files(config, "gamma")
     assert share(config, OTHERS, in_use=True) == []
     assert files(config) == files(config, "beta") == files(config, "gamma") == theirs
 
 
-def test_none_is_made_while_machines_know_one_that_is_away(config: Path) -> None:
+def test_no_ca_is_created_while_the_trusted_ca_is_unavailable(config: Path) -> None:
     (found,) = share(config, OTHERS, in_use=True)
     assert "start a node that has this directory" in found.remedy
     assert files(config) == {}
 
 
-def test_one_that_machines_may_know_is_not_overwritten(config: Path) -> None:
+def test_ca_that_may_be_in_use_is_not_overwritten(config: Path) -> None:
     provide_authority(config)
     provide_authority(config.parent / "beta/ha.d")
     theirs = files(config, "beta")
@@ -60,7 +60,7 @@ def test_one_that_machines_may_know_is_not_overwritten(config: Path) -> None:
     assert files(config, "beta") == theirs
 
 
-def test_members_that_lack_it_or_can_not_be_asked_are_named(config: Path) -> None:
+def test_unreachable_members_and_members_without_the_ca_are_reported(config: Path) -> None:
     share(config, OTHERS, in_use=False)
     shutil.rmtree(config.parent / "beta/ha.d/machines")
     lacking, unseen = compare(config, (*OTHERS, "delta"))
@@ -68,7 +68,7 @@ def test_members_that_lack_it_or_can_not_be_asked_are_named(config: Path) -> Non
     assert "Permission denied" in unseen.text
 
 
-def test_the_controller_fetches_it_once_a_machine_has_a_certificate(tmp_path: Path) -> None:
+def test_controller_fetches_the_ca_once_a_remote_node_has_a_certificate(tmp_path: Path) -> None:
     entry = '<node id="db7" uname="db7" type="remote"><instance_attributes id="a">{}</instance_attributes></node>'
     entry = entry.format('<nvpair id="c" name="certificate" value="00"/>')
     later = TWO_NODES.replace("</nodes>", f"{entry}</nodes>").replace(' epoch="5"', ' epoch="6"')

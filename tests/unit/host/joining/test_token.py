@@ -1,4 +1,4 @@
-"""What is typed on a new machine."""
+"""Parsing of join tokens."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, InvalidToken, Jo
 TOKEN = JoinToken(bytes(range(FINGERPRINT_BYTES)), bytes(range(100, 100 + SECRET_BYTES)))
 
 
-def test_a_token_can_be_typed_as_people_type() -> None:
+def test_token_tolerates_typing_variations() -> None:
     assert JoinToken.parse(TOKEN.text) == TOKEN
     assert JoinToken.parse(f" {TOKEN.text.upper().replace('-', ' ')}\n") == TOKEN
 
 
-def test_a_slip_is_told_before_anything_is_sent() -> None:
+def test_typo_is_detected_before_connecting() -> None:
     for text, why in (
         (TOKEN.text[:-1], "47 letters"),
         (TOKEN.text[:-1] + ("a" if TOKEN.text[-1] != "a" else "b"), "checksum is wrong"),

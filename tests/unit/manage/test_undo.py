@@ -1,4 +1,4 @@
-"""What keeps a change from being taken back is named as people know it."""
+"""Undoing a configuration change reports conflicts by name and preserves secrets."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ def changed(old: str, new: str) -> str:
          '<primitive id="db" class="ocf" provider="heartbeat" type="Stateful"/>', "db"),
     ],
 )  # fmt: skip
-def test_what_was_changed_twice_has_its_name(old: str, first: str, then: str, name: str) -> None:
+def test_conflicting_setting_is_named(old: str, first: str, then: str, name: str) -> None:
     before, after, now = TWO_NODES.encode(), changed(old, first).encode(), changed(old, then).encode()
     assert undo_conflicts(after, before, after) == []
     assert [each for clash in undo_conflicts(now, before, after) for each in conflicting_names(clash)] == [name]
 
 
-def test_masks_get_the_secrets_that_are_in_force() -> None:
+def test_masked_values_resolve_to_current_secrets() -> None:
     secret = changed('name="ip" value="192.0.2.10"', 'name="password" value="old"')
     other = secret.replace('value="old"', 'value="new"')
     masked = secret.replace('value="old"', f'value="{MASK}"')

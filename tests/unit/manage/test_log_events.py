@@ -1,4 +1,4 @@
-"""A log told as what happened, and read no further than a page needs."""
+"""Events are extracted from logs, reading only as much as one page needs."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ UTC = local_zone("UTC")
         ("web_monitor_10000 on n1|nonsense", ""),
     ],
 )  # fmt: skip
-def test_orders_are_told_as_deeds(orders: str, words: str) -> None:
+def test_action_requests_become_events(orders: str, words: str) -> None:
     told = TransitionActions()
     for order in orders.split("|"):
         told.record(entry(0, Note("notice", "order", order)))
@@ -54,7 +54,7 @@ def entry(second: float, note: Note, node: str = "n1") -> LogEntry:
     return read_entry(BEGAN + second, node, f"{node} crmd[1] {render(note)}")
 
 
-def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:
+def test_transition_includes_its_later_end_record() -> None:
     begun = [entry(0, Note("notice", "transition.begins", "transition 7: 1 actions", {"transition": 7}))]
     later = [
         entry(1, Note("notice", "order", "web_start_0 on n1", {"transition": 7})),
@@ -69,7 +69,7 @@ def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:
     assert build_timeline("n1", begun, lambda: ())[0].outcome == "its outcome is not in the log"
 
 
-def test_nodes_that_tell_of_the_same_are_heard_once() -> None:
+def test_duplicate_events_from_several_nodes_are_merged() -> None:
     lost = [
         Happening(second, "node", "n3 was lost", "wrong", (name,))
         for second, name in ((5, "n1"), (6, "n2"), (60, "n1"))
@@ -100,7 +100,7 @@ FENCED = {"target": "n2", "action": "off", "device": "ipmi", "by": "n1"}
          "failure", "Monitor of web on n1 returned 7", "risk", ""),
     ],
 )  # fmt: skip
-def test_deeds_failures_and_fencing_are_told_with_who_and_how(
+def test_actions_failures_and_fencing_include_their_details(
     note: Note, kind: str, text: str, level: str, user: str
 ) -> None:
     (one,) = build_timeline("n1", [entry(0, note)], lambda: ())
@@ -135,7 +135,7 @@ class Counted:
         self.file.close()
 
 
-def test_of_a_long_log_only_the_newest_part_of_the_time_is_read(tmp_path: Path) -> None:
+def test_only_the_newest_part_of_a_long_log_is_read(tmp_path: Path) -> None:
     log = tmp_path / "ha-log"
     log.write_text(lines(0, 7200))
     os.utime(log, (BEGAN + 7200, BEGAN + 7200))
@@ -147,7 +147,7 @@ def test_of_a_long_log_only_the_newest_part_of_the_time_is_read(tmp_path: Path) 
     assert counted.count < 400_000 < log.stat().st_size
 
 
-def test_rotated_logs_belong_to_it_packed_or_not(tmp_path: Path) -> None:
+def test_rotated_and_compressed_logs_are_included(tmp_path: Path) -> None:
     (tmp_path / "ha-log").write_text(lines(200, 300))
     (tmp_path / "ha-log.1").write_text(lines(100, 200))
     (tmp_path / "ha-log.2.gz").write_bytes(gzip.compress(lines(0, 100).encode()))

@@ -1,4 +1,4 @@
-"""What of a decision may begin while operations are in flight."""
+"""Which actions of a new transition may start while earlier operations are in flight."""
 
 import pytest
 from lxml import etree
@@ -36,16 +36,16 @@ def touched(text: str, *busy: Busy) -> set[str]:
     return {action.resource.id for action in actions if action.resource is not None}
 
 
-def test_where_nothing_is_in_flight_everything_may_begin() -> None:
+def test_all_actions_may_start_if_nothing_is_in_flight() -> None:
     assert touched(TEXT) == {"a", "b", "c", "d"}
 
 
 @pytest.mark.parametrize(("busy", "left"), [("a", {"c", "d"}), ("b", {"c", "d"}), ("d", {"a", "b"})])
-def test_what_is_tied_to_a_busy_resource_is_left_out(busy: str, left: set[str]) -> None:
+def test_resources_related_to_a_busy_resource_are_deferred(busy: str, left: set[str]) -> None:
     assert touched(TEXT, Busy(busy, "n1")) == left
 
 
-def test_of_a_clone_one_busy_instance_is_enough() -> None:
+def test_one_busy_instance_defers_the_clone() -> None:
     text = TEXT.replace("group g c d", "clone k c")
     assert touched(text, Busy("c:1", "n1")) == {"a", "b", "d"}
 
@@ -57,11 +57,11 @@ def test_of_a_clone_one_busy_instance_is_enough() -> None:
         TEXT.replace("option ", "option stop-all-resources=true "),
     ],
 )
-def test_what_concerns_all_resources_waits(text: str) -> None:
+def test_cluster_wide_actions_wait(text: str) -> None:
     assert touched(text, Busy("d", "n1")) == set()
 
 
-def test_what_is_busy_and_not_configured_may_concern_anything() -> None:
+def test_busy_orphan_may_affect_any_resource() -> None:
     assert touched(TEXT, Busy("deleted", "n1")) == set()
 
 
@@ -78,12 +78,12 @@ state far in_ccm=1
 """
 
 
-def test_nothing_begins_on_a_remote_node_beside_an_operation_of_its_connection() -> None:
+def test_remote_actions_wait_for_a_busy_connection() -> None:
     assert touched(REMOTE.format(meta="")) == {"a", "b"}
     assert touched(REMOTE.format(meta=""), Busy("far", "n1")) == {"b"}
 
 
-def test_a_connection_does_not_end_beside_an_operation_on_its_node() -> None:
+def test_connection_stop_waits_for_operations_on_its_node() -> None:
     text = REMOTE.format(meta=" meta target-role=Stopped") + "history far a monitor 7\n"
     assert touched(text, Busy("a", "n1")) == {"far", "b"}
     assert touched(text, Busy("a", "far")) == {"b"}
@@ -106,5 +106,5 @@ OF_BUNDLE = {"b-ip-192.0.2.1", "b-podman-0", "b-0", "inside"}
     ("busy", "left"),
     [("b-podman-0", {"a", "vm", "guest"}), ("guest", {"a", *OF_BUNDLE}), ("a", {"vm", "guest", *OF_BUNDLE})],
 )
-def test_what_is_made_for_a_bundle_or_a_guest_holds_up_nothing_else(busy: str, left: set[str]) -> None:
+def test_implicit_bundle_and_guest_resources_block_nothing_else(busy: str, left: set[str]) -> None:
     assert touched(MADE, Busy(busy, "n1")) == left

@@ -1,4 +1,4 @@
-"""What a client is told of its write stays true, whatever becomes of the DC."""
+"""The reply to a CIB write remains correct after the DC fails."""
 
 from cib.replica_messages import Decided
 from cib.replication.events import MessageFrom, RoleChanged
@@ -12,7 +12,7 @@ def ensure(identity):
     return Request("modify", section="resources", xml=resource(identity).xml, allow_create=True)
 
 
-def test_a_write_that_finds_it_so_already_waits_for_the_disks_too():
+def test_no_op_write_also_waits_for_durability():
     cluster = started("n1", "n2", "n3")
     for node in cluster.nodes.values():
         node.disk_is_slow = True
@@ -27,7 +27,7 @@ def test_a_write_that_finds_it_so_already_waits_for_the_disks_too():
     assert (cluster.answer("n3", again).rc, cluster.answer("n3", again).kept_on) == (0, 0)
 
 
-def test_a_minority_does_not_call_refused_what_the_majority_has_carried_out():
+def test_minority_does_not_report_a_committed_write_as_rejected():
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n3", resource("vip"))
     cluster.deliver("n3", "n1")
@@ -45,7 +45,7 @@ def test_a_minority_does_not_call_refused_what_the_majority_has_carried_out():
     assert cluster.answer("n3", later).rc not in (0, exit_codes.TIMEOUT)
 
 
-def test_a_refused_write_that_was_sent_twice_is_not_carried_out_the_second_time():
+def test_rejected_write_is_not_applied_when_resent():
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n3", Request("query", xpath="//primitive[@id='vip']"), resource("web"))
     forward = cluster.links["n3", "n1"][0]
@@ -58,7 +58,7 @@ def test_a_refused_write_that_was_sent_twice_is_not_carried_out_the_second_time(
     assert not has(cluster["n1"], "web")
 
 
-def test_an_answer_is_not_passed_on_without_the_patch_that_holds_the_write():
+def test_reply_is_not_forwarded_without_its_patch():
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n3", count_up())
     cluster.deliver("n3", "n1")

@@ -1,4 +1,4 @@
-"""What is named as a cause is one, and an attempt is not told as a deed."""
+"""Diagnostics report the actual cause and do not present an attempt as a success."""
 
 import socket
 
@@ -40,16 +40,16 @@ AT = "2026-03-01 10:00:00,123"
         ),
     ],
 )
-def test_a_device_is_heard_out(output, said):
+def test_error_is_extracted_from_fence_agent_output(output, said):
     assert fence_agent_error(output) == said
 
 
-def test_who_did_not_hear_whom():
+def test_missed_heartbeats_name_both_nodes():
     assert unheard("n3", [("n3", "n1"), ("n3", "n2"), ("n4", "n5")]) == "n3 received no heartbeats from n1 and n2"
     assert unheard("n3", []) == ""
 
 
-def test_a_device_is_not_called_useless_because_those_who_would_use_it_have_restarted():
+def test_device_is_reported_as_targetless_only_after_all_nodes_reply():
     answers = {"n1": [DeviceAnswer("fence-n1", "", True, "", 1)]}
     assert devices_without_targets(["n1", "n2"], answers) == []
     assert devices_without_targets(["n1", "n2"], {**answers, "n2": answers["n1"]}) == ["fence-n1"]
@@ -67,7 +67,7 @@ def test_an_agent_may_call_its_monitor_costly(inside, is_costly):
     assert parse_metadata(f"<resource-agent>{inside}</resource-agent>".encode()).has_costly_monitor == is_costly
 
 
-def test_a_line_of_the_system_log_names_process_event_and_node(tmp_path):
+def test_syslog_line_names_process_event_and_node(tmp_path):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as journal:
         journal.bind(str(tmp_path / "log"))
         SystemLog("crmd", "daemon", str(tmp_path / "log")).send("n1", Note("warning", "peer.lost", "n2 is lost"))
@@ -83,7 +83,7 @@ def test_a_member_of_an_unmanaged_group_is_managed_again_with_its_group():
     assert unmanaged_ancestor(cluster.by_id["web"]) == "site"
 
 
-def test_where_watchdogs_fence_no_device_is_missed():
+def test_watchdog_fencing_needs_no_device():
     def codes(option):
         data = TWO_NODES.replace('name="stonith-enabled" value="false"', option)
         return {each.code for each in verify_cib(data.encode())}

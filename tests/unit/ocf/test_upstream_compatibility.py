@@ -1,4 +1,4 @@
-"""Agents that take the place of others: whatever a configuration says to those, ours understand."""
+"""Built-in agents accept the configurations of the upstream agents that they replace."""
 
 import importlib
 import os
@@ -15,7 +15,7 @@ NEW = ("anything", "apache", "controld", "exportfs", "nfsnotify", "nfsserver", "
 
 
 @pytest.mark.parametrize("name", NEW)
-def test_ours_knows_every_parameter_and_action_of_its_namesake(name: str) -> None:
+def test_every_upstream_parameter_and_action_is_supported(name: str) -> None:
     original = OCF_ROOT / "resource.d" / PROVIDERS[name] / name
     if not original.exists():
         pytest.skip(f"{original} is not installed")

@@ -1,7 +1,8 @@
-"""Histories of live migrations as Pacemaker and released nodes write them: nothing is announced, nothing taken out.
+"""Scheduling from live migration histories written by Pacemaker and released versions.
 
-A guest is moved on paper among three hosts whose clocks differ by minutes. Decisions are cut short, operations fail and
-the DC changes; beside the histories it is kept where the guest is in truth.
+These versions neither announce migrations nor remove their records. A simulated guest moves among three hosts with
+skewed clocks, while transitions abort, operations fail and the DC changes. The model tracks the guest's actual
+location separately.
 """
 
 from __future__ import annotations
@@ -123,7 +124,7 @@ def test_a_guest_is_started_only_when_no_host_has_it_and_ends_in_one_place(numbe
 
 
 @pytest.mark.parametrize("numbered", [True, False])
-def test_a_guest_that_is_left_alone_is_never_restarted_whatever_journeys_it_has_made(numbered: bool) -> None:
+def test_past_migrations_never_restart_an_undisturbed_guest(numbered: bool) -> None:
     for seed in SEEDS[::4]:
         hosts = Hosts(seed, numbered=numbered)
         hosts.carry_out(trouble=0)

@@ -1,4 +1,4 @@
-"""What is at rest is left out of a decision without any difference to what is decided."""
+"""Skipping settled resources does not change the transition."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def settle(document: Document, seed: int) -> int:
 
 
 @pytest.mark.parametrize("seed", [10063, 100219, 101317, 201256])
-def test_clusters_that_were_once_decided_otherwise(seed: int) -> None:
+def test_regression_clusters(seed: int) -> None:
     """A guest to be fenced with its host; an instance on a node that is off; cleaning up after a stop; a node that is
     joining and can not be told anything yet."""
     settle(versioned(generate(seed, basic=seed % 3 == 0)), seed)
@@ -140,5 +140,5 @@ def test_an_instance_that_stays_promoted_could_be_demoted() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_nothing_is_decided_otherwise_where_what_rests_is_left_out() -> None:
+def test_skipping_settled_resources_matches_a_full_run() -> None:
     assert try_seeds(lambda seed: settle(cluster(seed), seed), CLUSTERS) > CLUSTERS * 3

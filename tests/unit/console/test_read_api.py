@@ -15,7 +15,7 @@ def test_health_has_cause_command_and_time(tmp_path: Path) -> None:
     assert first["ways"][0]["command"] == "crm resource cleanup web"
 
 
-def test_an_explanation_is_there_as_values_and_as_sentences(tmp_path: Path) -> None:
+def test_explanation_has_structured_data_and_text(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     told = browser.get("/api/v1/resources/web/explanation?node=n2").json()
     assert told["explanation"]["node"] == "n2"

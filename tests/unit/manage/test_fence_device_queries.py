@@ -1,4 +1,4 @@
-"""What the answers of fencing devices mean."""
+"""Interpretation of fence devices' responses."""
 
 import pytest
 
@@ -12,7 +12,7 @@ from tests.unit.crmd.stack import DEVICE, cib
     ("took_ms", "given", "remedies"),
     [(14_300, "", ["pcmk_reboot_timeout 143s'"]), (14_300, "143s", []), (11_000, "", [])],
 )
-def test_a_device_that_is_too_slow_for_a_reset_is_named_with_the_time_that_mends_it(took_ms, given, remedies):
+def test_slow_device_is_reported_with_a_sufficient_timeout(took_ms, given, remedies):
     own = f'<nvpair id="t" name="pcmk_reboot_timeout" value="{given}"/>' * bool(given)
     text = cib(stonith=True).replace("</instance_attributes>", f"{own}</instance_attributes>")
     answer = DeviceAnswer(device=DEVICE, target="n2", ok=True, text="on", took_ms=took_ms)

@@ -1,4 +1,4 @@
-"""Nothing is collected while a decision is made."""
+"""Garbage collection is suspended during a scheduler run."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import build
 
 
-def test_no_collection_happens_during_a_decision_and_one_does_after_it() -> None:
+def test_collection_is_deferred_until_after_the_run() -> None:
     root, now = build("\n".join(["node n1", "node n2", *(f"primitive r{n} ocf:heartbeat:Dummy" for n in range(200))]))
     state = unpack_element(root)
     seen: list[str] = []
@@ -31,7 +31,7 @@ def test_no_collection_happens_during_a_decision_and_one_does_after_it() -> None
     assert seen[:2] == ["start", "stop"]
 
 
-def test_the_collector_is_as_it_was_before_also_after_an_error() -> None:
+def test_collector_state_is_restored_even_after_an_error() -> None:
     def fail() -> None:
         with paused_gc():
             assert not gc.isenabled()

@@ -1,4 +1,4 @@
-"""What a member does for a machine with a token, and what it takes back when the machine goes away."""
+"""The inviting member's side of a join, including rollback when the new node disconnects."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ def visited(cluster: Cluster, *messages: FromNew, holders=(), machine=NEW) -> tu
     return visit, stranger
 
 
-def test_a_machine_gets_its_vote_when_it_is_there() -> None:
+def test_new_node_becomes_a_voter_once_it_is_online() -> None:
     cluster = Cluster()
     visit, stranger = visited(cluster, LetIn(ADDRESSES), Running())
     assert visit.is_member
@@ -116,20 +116,20 @@ def test_a_machine_gets_its_vote_when_it_is_there() -> None:
 
 
 @pytest.mark.parametrize("messages", [(LetIn(ADDRESSES),), (LetIn(ADDRESSES), Running())])
-def test_one_that_goes_away_is_forgotten(messages: tuple[FromNew, ...]) -> None:
+def test_disconnected_node_is_removed(messages: tuple[FromNew, ...]) -> None:
     cluster = Cluster(comes=False)
     visit, _ = visited(cluster, *messages)
     assert not visit.is_member
     assert cluster.done == ["admit", "enlist n2", "strike n2"]
 
 
-def test_who_only_looked_leaves_no_trace() -> None:
+def test_check_without_a_join_changes_nothing() -> None:
     cluster = Cluster()
     visited(cluster)
     assert cluster.done == []
 
 
-def test_a_dead_node_is_replaced_only_on_somebodys_word() -> None:
+def test_replacing_a_dead_node_requires_confirmation() -> None:
     cluster = Cluster(knows=True, comes=False)
     with pytest.raises(Failure, match="replacement was not confirmed"):
         visited(cluster, LetIn(ADDRESSES))
@@ -138,7 +138,7 @@ def test_a_dead_node_is_replaced_only_on_somebodys_word() -> None:
     assert cluster.done == ["bury n2", "admit", "enlist n2"]  # it stays a node that is off, as before
 
 
-def test_nothing_is_given_out_of_turn() -> None:
+def test_out_of_order_requests_are_rejected() -> None:
     cluster = Cluster()
     with pytest.raises(Failure, match="before requesting admission"):
         visited(cluster, Running())
@@ -149,7 +149,7 @@ def test_nothing_is_given_out_of_turn() -> None:
     assert "give_vote n2" not in cluster.done
 
 
-def test_a_machine_is_welcomed_only_after_the_other_join(monkeypatch) -> None:
+def test_concurrent_joins_are_serialised(monkeypatch) -> None:
     monkeypatch.setattr("host.joining.inviting_node_session.pause", lambda: None)
     machine = Machine("n2", "1", 0, (), can_wait=True)
     messages = (Knock(1, b"", machine), LetIn(ADDRESSES), Running())
@@ -157,7 +157,7 @@ def test_a_machine_is_welcomed_only_after_the_other_join(monkeypatch) -> None:
     assert [type(message) for message in stranger.heard] == [Busy, Welcome, Admitted, Joined]
 
 
-def test_a_released_machine_waits_silently_and_is_refused_in_time(monkeypatch) -> None:
+def test_older_version_waits_silently_and_is_rejected_before_its_timeout(monkeypatch) -> None:
     monkeypatch.setattr("host.joining.inviting_node_session.pause", lambda: None)
     _, stranger = visited(Cluster(), holders=["the join of n3"])
     assert [type(message) for message in stranger.heard] == [Welcome]

@@ -1,6 +1,6 @@
-"""Under a placement strategy too, decisions that leave out what rests are those about the whole document.
+"""Incremental scheduler runs match full runs under a placement strategy.
 
-The clusters are of what can be left out, with about as much room as they need.
+The generated clusters have resources that can be skipped, and roughly the capacity that they need.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
 from tests.property.pengine.test_incremental import NOW, versioned
-from tests.property.pengine.test_resting import calm, decision, disturb
+from tests.property.pengine.test_settled_resources import calm, decision, disturb
 from tests.property.pengine.test_successive import move_node, patch_to, told
 from tests.seeds import try_seeds
 
@@ -145,6 +145,6 @@ def follow(seed: int) -> int:
     seconds=25,
     watches=("pengine/incremental", "pengine/working_set/skipped_resources.py", "pengine/placement/utilization.py"),
 )
-def test_what_has_its_room_is_left_out_and_the_decision_is_that_about_the_whole() -> None:
+def test_incremental_run_with_utilization_matches_a_full_run() -> None:
     follow(136)  # an instance that leaves had its promotion score as the priority of its stop
     assert try_seeds(follow, CLUSTERS) > 10 * CLUSTERS

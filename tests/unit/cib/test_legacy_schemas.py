@@ -1,4 +1,4 @@
-"""A configuration of an old version is used as an upgrade would write it, and stays stored as it is."""
+"""A CIB with an old schema is upgraded in memory, while the stored version stays unchanged."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def old(text: str = OLD) -> Element:
     return parse_cib(text.encode())
 
 
-def test_former_options_get_their_present_names_in_a_copy() -> None:
+def test_legacy_options_are_renamed_in_a_copy() -> None:
     root = old()
     before = serialise(root)
     form = upgrade_in_memory(root)
@@ -57,12 +57,12 @@ def test_former_options_get_their_present_names_in_a_copy() -> None:
     ]
 
 
-def test_the_status_goes_with_the_copy_where_it_is_wanted() -> None:
+def test_copy_includes_the_status_on_request() -> None:
     assert upgrade_with_status(old()).root.find("status/node_state") is not None
 
 
 @pytest.mark.parametrize("version", ["pacemaker-2.10", "pacemaker-3.0", "none"])
-def test_a_document_without_former_options_is_used_as_it_is(version: str) -> None:
+def test_document_without_legacy_options_is_used_unchanged(version: str) -> None:
     sections = "<configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/>"
     root = old(f'<cib validate-with="{version}" admin_epoch="0" epoch="1" num_updates="0">{sections}</cib>')
     assert upgrade_in_memory(root).root is root
@@ -74,14 +74,14 @@ def test_an_old_document_that_cannot_be_upgraded_is_refused() -> None:
     assert "nonsense" in caught.value.details[0]
 
 
-def test_daemons_know_former_names() -> None:
+def test_daemons_accept_legacy_names() -> None:
     options = cluster_options(Document(old()))
     assert (options.stonith_enabled, options.transition_delay_ms) == (False, 2000)
     (device,) = fencing_devices(Document(old()))
     assert device.parameters == {"pcmk_off_action": "cut", "pcmk_host_argument": "plug", "isolation": "stays"}
 
 
-def test_access_lists_from_before_there_were_only_roles_hold() -> None:
+def test_legacy_acls_are_enforced() -> None:
     document, seen = Document(old()), {}
     for user in ("joe", "eve"):
         access = access_for(document, Subject(user))
@@ -90,7 +90,7 @@ def test_access_lists_from_before_there_were_only_roles_hold() -> None:
     assert seen == {"joe": ["nodes"], "eve": ["crm_config"]}
 
 
-def test_a_check_knows_former_names_and_tells_what_is_lost() -> None:
+def test_verify_accepts_legacy_names_and_reports_dropped_settings() -> None:
     assert [report.text for report in check(Document(old()))] == [
         "option expected-quorum-votes=2 is dropped: it has no effect any more"
     ]

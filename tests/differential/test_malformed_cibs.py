@@ -1,4 +1,4 @@
-"""Whatever a document says, crm_simulate ends in bounded time and memory: with a decision, or with a sentence."""
+"""crm_simulate returns a result or an error for any CIB, in bounded time and memory."""
 
 from __future__ import annotations
 
@@ -69,13 +69,13 @@ def decide_on(document: bytes, scratch: Path, name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(0)
-def test_odd_documents_are_decided_or_refused(tmp_path: Path) -> None:
+def test_malformed_documents_are_scheduled_or_rejected(tmp_path: Path) -> None:
     first = first_seed("odd documents")
     for seed in range(first, first + DOCUMENTS):
         decide_on(spoil(generate(seed), seed), tmp_path, f"seed {seed}")
 
 
-def test_some_odd_documents_are_decided_or_refused(tmp_path: Path) -> None:
+def test_sample_of_malformed_documents_is_scheduled_or_rejected(tmp_path: Path) -> None:
     for seed in range(12):
         decide_on(spoil(generate(seed), seed), tmp_path, f"seed {seed}")
 
@@ -97,7 +97,7 @@ def simulate(document: str, scratch: Path) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [1001, 2147483647])
-def test_more_instances_than_anybody_can_run_are_refused(number: int, tmp_path: Path) -> None:
+def test_excessive_instance_count_is_rejected(number: int, tmp_path: Path) -> None:
     meta = f'<meta_attributes id="m"><nvpair id="p" name="clone-max" value="{number}"/></meta_attributes>'
     clone = f'<clone id="c">{meta}{PRIMITIVE.format("r")}</clone>'
     process = simulate(CIB.format(resources=clone, constraints=""), tmp_path)
@@ -106,7 +106,7 @@ def test_more_instances_than_anybody_can_run_are_refused(number: int, tmp_path: 
 
 
 @pytest.mark.slow
-def test_more_replicas_than_anybody_can_run_are_refused(tmp_path: Path) -> None:
+def test_excessive_replica_count_is_rejected(tmp_path: Path) -> None:
     bundle = '<bundle id="b"><podman image="i" replicas="1001"/><network ip-range-start="10.0.0.1"/></bundle>'
     process = simulate(CIB.format(resources=bundle, constraints=""), tmp_path)
     assert process.returncode == 78

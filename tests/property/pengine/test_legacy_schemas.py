@@ -1,4 +1,4 @@
-"""A document from before pacemaker-3.0 is used in its present form, also after patches; what is stored stays."""
+"""A CIB older than pacemaker-3.0 is upgraded in memory after each patch, while the stored CIB is unchanged."""
 
 from __future__ import annotations
 
@@ -132,12 +132,12 @@ def follow(seed: int) -> int:
 
 
 @pytest.mark.parametrize("seed", [510000357, 510000491, 520001169])
-def test_old_documents_that_were_once_taken_for_a_difference(seed: int) -> None:
+def test_legacy_document_regressions(seed: int) -> None:
     """What is left out of a decision gets no numbers; two sets that stand for a third can't be upgraded."""
     follow(seed)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_patches_of_an_old_document_lead_to_the_decision_about_the_whole() -> None:
+def test_patched_legacy_document_matches_a_full_run() -> None:
     assert try_seeds(follow, SEQUENCES) > SEQUENCES

@@ -1,4 +1,4 @@
-"""A request that is so large that it is tried out on a copy does what it would do otherwise."""
+"""A large request has the same result whether or not it is first applied to a copy."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def told(outcome: Outcome) -> tuple[int, str, list[str], tuple[bytes, ...]]:
 
 @settings(max_examples=60, deadline=None)
 @given(st.integers(0, 2**32))
-def test_what_is_tried_out_first_ends_as_what_is_not(seed: int) -> None:
+def test_trial_on_a_copy_matches_direct_application(seed: int) -> None:
     chance = Random(seed)
     plain, trying = (Cluster("n1", "n2", tries=tries, validator=validate) for tries in (False, True))
     for cluster in (plain, trying):

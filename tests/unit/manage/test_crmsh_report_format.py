@@ -1,4 +1,4 @@
-"""A node's part of a report, as crmsh's own history needs it."""
+"""A node's report files are compatible with crmsh's history command."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ from manage.report.crmsh_format import adapt
 
 
 @pytest.mark.parametrize("pair", ['id="v" name="dc-version" value="{}"', 'value="{}" name="dc-version" id="v"'])
-def test_the_version_begins_with_the_release_of_pacemaker_that_is_followed(tmp_path: Path, pair: str) -> None:
+def test_version_starts_with_the_compatible_pacemaker_release(tmp_path: Path, pair: str) -> None:
     cib = f'<cib><nvpair id="a" name="other" value="1"/>\n<nvpair {pair}/></cib>'
     (tmp_path / "cib.xml").write_text(cib.format("0.1.0"))
     adapt(tmp_path, [])

@@ -1,4 +1,4 @@
-"""Whether the nodes of a running cluster still suit each other."""
+"""Consistency checks across the nodes of a running cluster."""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ def link(node: NodeFiles, **values: object) -> NodeFiles:
     return now(node, links=(msgspec.structs.replace(node.taken.now.links[0], **values),))
 
 
-def test_a_cluster_that_is_well_has_no_findings() -> None:
+def test_healthy_cluster_has_no_findings() -> None:
     assert told(ONE, TWO) == []
     assert told(ONE, changed(TWO, problems=("ha.cf:3: info: crm has no effect",))) == []
 
 
-def test_each_thing_that_is_not_as_it_should_be_is_named_with_its_node() -> None:
+def test_each_problem_names_its_node() -> None:
     other_keys = Keys(1, (KeyShown(1, "aes256-gcm", b"two"),), b"")
     for two, text in (
         (changed(TWO, problems=("ha.cf:3: warning: x",)), "n2: ha.cf:3: warning: x"),
@@ -69,7 +69,7 @@ def test_each_thing_that_is_not_as_it_should_be_is_named_with_its_node() -> None
     assert told(ONE, TWO, off=("n3",)) == ["n3 is offline"]
 
 
-def test_a_link_that_one_node_has_lost_is_one_line() -> None:
+def test_link_lost_by_one_node_is_one_finding() -> None:
     assert told(link(ONE, heard=()), link(TWO, heard=())) == ["n1 and n2 cannot reach each other on link ucast eth0"]
     nodes = ("n1", "n2", "n3")
     links = {"n1": (), "n2": ("n3",), "n3": ("n2",)}
@@ -83,13 +83,13 @@ def test_a_link_that_one_node_has_lost_is_one_line() -> None:
     assert told(*three) == ["n1 and the other nodes cannot reach each other on link bcast eth1"]
 
 
-def test_a_disk_that_takes_nothing_more_is_told_with_its_node() -> None:
+def test_full_disk_is_reported_with_its_node() -> None:
     assert told(ONE, now(TWO, disk="its disk is full")) == [
         "n2 cannot save configuration changes to disk: its disk is full"
     ]
 
 
-def test_of_three_clocks_the_one_that_is_wrong_is_named() -> None:
+def test_outlier_among_three_clocks_is_reported() -> None:
     three = [now(msgspec.structs.replace(ONE, node=name), links=()) for name in ("n1", "n2", "n3")]
     three[2] = now(three[2], clock_ms=1_300_000)
     assert told(*three) == ["the clock of n3 is 5 min ahead"]
@@ -97,7 +97,7 @@ def test_of_three_clocks_the_one_that_is_wrong_is_named() -> None:
     assert told(*three) == ["the clocks of n1 and n3 differ by 10 min"], "nobody can say which is right"
 
 
-def test_a_daemon_that_died_is_told_for_a_day() -> None:
+def test_daemon_crash_is_reported_for_a_day() -> None:
     death = Death("crmd", "signal KILL", 900)
     assert told(ONE, now(TWO, deaths=(death,))) == [
         "crmd on n2 exited unexpectedly 1 min 40 s ago (signal KILL) and was restarted"
@@ -105,7 +105,7 @@ def test_a_daemon_that_died_is_told_for_a_day() -> None:
     assert told(now(ONE, clock_ms=90_000_000), now(TWO, clock_ms=90_000_000, deaths=(death,))) == []
 
 
-def test_a_node_with_another_key_runs_and_is_not_let_in() -> None:
+def test_running_node_with_a_different_key_is_reported() -> None:
     refused = (RefusedSender("10.0.0.3", "wrong digest"), RefusedSender("10.9.9.9", "another cluster's"))
     members = [now(ONE, refused=refused), now(TWO, refused=refused)]
     addresses = {"n3": ("10.0.0.3",), "n4": ("10.0.0.4",)}
@@ -116,12 +116,12 @@ def test_a_node_with_another_key_runs_and_is_not_let_in() -> None:
     assert refused_nodes([ONE, TWO], ["n3"], {}.__getitem__) == {}, "no name is looked up for nothing"
 
 
-def test_a_narrow_way_is_told_once_with_link_and_sizes() -> None:
+def test_mtu_black_hole_is_reported_once_with_link_and_sizes() -> None:
     one, two = link(ONE, narrow=(NarrowPath("n2", 9000, 1500),)), link(TWO, narrow=(NarrowPath("n1", 9000, 1500),))
     assert told(one, two) == ["link ucast eth0 drops packets of 9000 bytes between n1 and n2 (an MTU of 1500 works)"]
 
 
-def test_a_member_that_knows_only_ipv4_is_not_missed_on_other_links_but_named() -> None:
+def test_ipv4_only_member_is_reported_without_false_link_failures() -> None:
     one = now(ONE, ipv6_links=(LinkNow("ucast6 eth0", "fd00::1", (), (), ("fd00::2",)),))
     assert told(one, TWO) == ["n2 runs a version without IPv6 support, so it cannot use ucast6 eth0"]
     two = now(TWO, ipv6_links=(LinkNow("ucast6 eth0", "fd00::2", (), (), ("fd00::1",)),))

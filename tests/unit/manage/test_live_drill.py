@@ -1,4 +1,4 @@
-"""A drill for real without a cluster: when it may begin, its mark, its course, who takes it back, what is counted."""
+"""Live drills without a real cluster: preconditions, the CIB marker, steps, rollback and downtime."""
 
 import socket
 
@@ -55,7 +55,7 @@ def attributes(document):
 
 
 @pytest.mark.parametrize("before", [{}, {"standby": "off"}, {"standby": "false"}])
-def test_the_mark_says_all_that_is_needed_to_leave_the_node_as_it_was(document, before):
+def test_marker_has_the_data_to_restore_the_node(document, before):
     change(document, *(set_node_attribute("n1", *pair) for pair in before.items()))
     mark = replace(MARK, by_ssh=True, standby=before.get("standby", "off"))
     change(document, *running_drill_record.write(document, mark))
@@ -66,14 +66,14 @@ def test_the_mark_says_all_that_is_needed_to_leave_the_node_as_it_was(document, 
     assert b"drill" not in document.to_bytes()
 
 
-def test_a_standby_that_somebody_orders_meanwhile_stays(document):
+def test_standby_requested_during_the_drill_is_kept(document):
     change(document, *running_drill_record.write(document, MARK))
     change(document, *running_drill_record.hold(document, MARK))
     change(document, set_node_attribute("n1", "standby", "on", "drill-k1"))
     assert attributes(change(document, *running_drill_record.erase(document, MARK))) == {"standby": "on"}
 
 
-def test_nothing_is_done_without_a_mark_and_there_is_one_at_a_time(document):
+def test_drill_requires_an_exclusive_marker(document):
     with pytest.raises(CibError):
         change(document, *running_drill_record.hold(document, MARK))
     change(document, *running_drill_record.write(document, MARK))
@@ -82,13 +82,13 @@ def test_nothing_is_done_without_a_mark_and_there_is_one_at_a_time(document):
 
 
 @pytest.mark.parametrize("value", ["", "kind=burn", "= = %", "kind=move user=a origin=b began=x"])
-def test_a_mark_that_is_not_whole_is_none(document, value):
+def test_incomplete_marker_is_ignored(document, value):
     change(document, set_node_attribute("n1", "drill", value, "drill-k1", "drill-under-way"))
     assert running_drill_record.read(document) is None
 
 
 @pytest.mark.parametrize("kind", running_drill_record.KINDS)
-def test_each_kind_is_foretold(document, kind):
+def test_each_drill_type_is_predicted(document, kind):
     ready = readiness(document, STATE, Evidence(), GOOD, replace(MARK, kind=kind))
     assert ready.objections == ()
     assert [(each.service, each.before, each.after) for each in ready.loss.fates] == [("a", ("n1",), ("n2",))]
@@ -110,7 +110,7 @@ def test_each_kind_is_foretold(document, kind):
         ({"change": set_transient_attribute("n2", "shutdown", "1")}, "n2 is not online"),
     ],
 )
-def test_what_speaks_against_it(document, given, said):
+def test_unsafe_drills_are_rejected(document, given, said):
     change(document, *([given["change"]] if "change" in given else []))
     ready = readiness(document, given.get("state", STATE), Evidence(), given.get("test", GOOD), given.get("mark", MARK))
     assert said in "\n".join(ready.objections)
@@ -118,14 +118,14 @@ def test_what_speaks_against_it(document, given, said):
 
 @pytest.mark.parametrize("kind", running_drill_record.KINDS)
 @pytest.mark.parametrize("is_silent", [True, False])
-def test_no_node_goes_that_the_others_need_for_quorum(document, kind, is_silent):
+def test_node_needed_for_quorum_is_not_stopped(document, kind, is_silent):
     evidence = Evidence(arbiter="qnetd", is_arbiter_silent=is_silent, votes=Votes(two_node=False, device=1))
     objections = readiness(document, STATE, evidence, GOOD, replace(MARK, kind=kind)).objections
     assert ("no quorum without n1" in str(objections)) == bool(objections) == (is_silent and kind != "move")
 
 
 @pytest.mark.parametrize(("data", "objects"), [("STREAMING|SYNC", False), ("DISCONNECT", True)])
-def test_replicas_have_to_be_in_step(data, objects):
+def test_replicas_must_be_in_sync(data, objects):
     meta = '<meta_attributes id="m"><nvpair id="m-p" name="promotable" value="true"/></meta_attributes>'
     configured = cib(f'<clone id="dbs">{meta}{dummy("db")}</clone>', nodes=("n1", "n2"))
     cluster = running_cluster("n1", "n2", cib=configured)
@@ -141,7 +141,7 @@ def test_only_another_member_can_be_stopped(document):
     assert unsupported(document, "stop", "n1", "n2") == unsupported(document, "move", "n1", "n1") == ""
 
 
-def test_answers_of_devices_hold_for_an_hour_and_for_those_that_were_asked():
+def test_device_checks_are_valid_for_an_hour_and_only_for_tested_devices():
     checks = [FencingChecked(0, "n1", (DeviceAnswer("pdu", "", True, "", 1),), 1000)]
     assert is_recent(checks, ["n1"], ["pdu"], 4599)
     assert not is_recent(checks, ["n1"], ["pdu"], 4600)
@@ -158,7 +158,7 @@ def play(course, *sights, at=0):
     return [course.step(sight, at + SETTLE_MS * number) for number, sight in enumerate(sights, 1)]
 
 
-def test_a_move_goes_out_and_back_and_is_reported_beside_what_was_foretold(document):
+def test_move_and_return_are_reported_with_the_prediction(document):
     course, elsewhere = DrillStateMachine(MARK, 0, 0), replace(THERE, places={"a": ("n3",)})
     acts = play(course, HERE, elsewhere, elsewhere, HERE, HERE, replace(HERE, has_mark=False))
     assert acts == [[Act.HOLD], [], [Act.RELEASE], [], [Act.ERASE], []]
@@ -178,19 +178,19 @@ def test_a_node_is_reset_once_and_started_over_ssh():
 
 
 @pytest.mark.parametrize("sight", [replace(HERE, has_mark=False), replace(HERE, missing=("n3",))])
-def test_no_node_is_reset_without_the_mark_or_with_another_one_missing(sight):
+def test_reset_requires_the_marker_and_all_other_nodes(sight):
     course = DrillStateMachine(replace(MARK, kind="reset"), 0, 0)
     assert not any(Act.RESET in acts for acts in play(course, sight, HERE, HERE))
     assert course.troubles
 
 
-def test_a_reset_that_is_refused_ends_it():
+def test_rejected_reset_ends_the_drill():
     course, refused = DrillStateMachine(replace(MARK, kind="reset"), 0, 0), replace(HERE, refusal="n1 was not reset")
     assert play(course, HERE, refused, refused)[-1] == [Act.ERASE]
     assert course.troubles == ["n1 was not reset"]
 
 
-def test_what_does_not_answer_is_waited_for_and_what_has_failed_is_not():
+def test_drill_waits_for_unresponsive_services_but_not_failed_ones():
     course, silent = DrillStateMachine(MARK, 0, 0), replace(THERE, silent=("10.0.0.5 port 80",))
     assert play(course, silent, silent, silent) == [[], [], []]
     assert course.step(silent, SETTLE_MS + PATIENCE_MS) == [Act.RELEASE]
@@ -199,7 +199,7 @@ def test_what_does_not_answer_is_waited_for_and_what_has_failed_is_not():
     assert play(DrillStateMachine(MARK, 0, 0), failed, failed)[-1] == [Act.RELEASE]
 
 
-def test_a_node_that_stays_away_is_not_waited_for_without_end():
+def test_wait_for_a_missing_node_times_out():
     course = DrillStateMachine(replace(MARK, kind="stop"), 0, 0)
     play(course, HERE, GONE, GONE)
     assert course.step(replace(GONE, is_held=False), 10_000 + RETURN_MS) == [Act.ERASE]
@@ -210,7 +210,7 @@ def undone(watch, seen, now):
     return [each for each in watch.check(seen, now) if isinstance(each, Undo)]
 
 
-def test_the_dc_takes_back_only_a_drill_whose_command_is_silent():
+def test_dc_rolls_back_only_an_abandoned_drill():
     watch, seen = DrillWatch(), DrillObservation(MARK, "", True, True, False, 0)
     for at in range(0, 5 * SILENCE_MS, SILENCE_MS - 1):
         assert undone(watch, replace(seen, alive=str(at)), at) == []
@@ -218,7 +218,7 @@ def test_the_dc_takes_back_only_a_drill_whose_command_is_silent():
     assert undone(watch, replace(seen, alive="late"), at + SILENCE_MS + 1) == [Undo.ERASE]
 
 
-def test_the_dc_sees_to_the_return_of_a_node_that_was_reset():
+def test_dc_restores_a_node_that_was_reset():
     watch, away = DrillWatch(), DrillObservation(replace(MARK, kind="reset", by_ssh=True), "", True, False, False, 0)
     assert undone(watch, away, 0) == []
     assert undone(watch, replace(away, is_member=True, is_going=True, is_held=False), SILENCE_MS) == []
@@ -234,7 +234,7 @@ def primitive(name, agent, **values):
     return f'<primitive id="{name}" class="ocf" provider="heartbeat" type="{agent}">{inside}</primitive>'
 
 
-def test_what_is_asked_follows_from_parameters_and_the_rest_is_named():
+def test_client_probes_are_derived_from_parameters_and_omissions_are_listed():
     configured = cib(
         *(primitive(f"ip{n}", "IPaddr2", ip=f"192.0.2.{n}") for n in (1, 2, 3)),
         *(primitive(*each) for each in (("web", "nginx"), ("sql", "mysql"), ("job", "Dummy"), ("mail", "Dummy"))),
@@ -258,7 +258,7 @@ def test_what_is_asked_follows_from_parameters_and_the_rest_is_named():
     assert list(found.unasked) == ["sql", "ip3", "job"]
 
 
-def test_what_does_not_answer_before_is_not_asked():
+def test_initially_unreachable_service_is_not_probed():
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         good, bad = (
@@ -273,7 +273,7 @@ def test_what_does_not_answer_before_is_not_asked():
     assert wrong == ["the check 'exit 3' already fails before the drill (exit code 3)"]
 
 
-def test_a_gap_has_two_bounds():
+def test_downtime_has_lower_and_upper_bounds():
     answers = client_probes.ProbeResults(client_probes.ClientProbe("a", "192.0.2.1", 80), 0)
     for began, ended, is_good in ((100, 110, True), (400, 500, False), (900, 950, False), (1200, 1210, True)):
         answers.record(began, ended, is_good=is_good)

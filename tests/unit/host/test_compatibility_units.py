@@ -1,4 +1,4 @@
-"""Units by the names of another cluster manager: whose they are, and what they were before."""
+"""Installation and removal of systemd units that use another cluster manager's unit names."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def state(root: Path) -> dict[str, str]:
     }
 
 
-def test_they_are_ours_and_then_as_before(root: Path) -> None:
+def test_units_are_replaced_and_restored(root: Path) -> None:
     before = state(root)
     compatibility_units.place(root)
     compatibility_units.place(root)
@@ -50,7 +50,7 @@ def test_they_are_ours_and_then_as_before(root: Path) -> None:
     assert state(root) == before
 
 
-def test_corosync_keeps_its_unit_where_it_is_the_engine(root: Path) -> None:
+def test_corosync_stack_keeps_the_corosync_unit(root: Path) -> None:
     own = root / "etc/systemd/system/corosync.service"
     own.write_text("[Service]\nExecStart=/usr/sbin/corosync -f\n")
     before = state(root)
@@ -71,7 +71,7 @@ def test_corosync_keeps_its_unit_where_it_is_the_engine(root: Path) -> None:
     assert state(root) == before
 
 
-def test_what_an_administrator_has_written_comes_back(root: Path) -> None:
+def test_administrator_units_are_restored(root: Path) -> None:
     own = root / "etc/systemd/system/pacemaker.service"
     own.write_text(THEIRS + "# with more memory\n")
     compatibility_units.place(root)

@@ -1,4 +1,4 @@
-"""How the work of a decision grows: in proportion to resources and nodes, counted in calls, which no load disturbs."""
+"""The scheduler's work, measured in function calls, is proportional to resources and nodes."""
 
 import math
 from collections.abc import Callable
@@ -36,11 +36,11 @@ def test_a_clone_takes_twice_the_work_on_twice_the_nodes(clones: str) -> None:
     assert _exponent(lambda nodes: _cloned(nodes, clones), 12, 2) <= _EXPONENT_MAX
 
 
-def test_where_all_of_a_set_wait_for_all_of_another_each_pair_takes_the_same_work_when_a_node_is_lost() -> None:
+def test_ordered_sets_take_constant_work_per_pair_after_node_loss() -> None:
     assert _exponent(_ordered, 60, 4) <= _EXPONENT_MAX
 
 
-def test_to_carry_a_graph_out_on_paper_takes_the_same_for_each_action() -> None:
+def test_graph_simulation_takes_constant_work_per_action() -> None:
     def calls(primitives: int) -> float:
         outcome = scheduler.schedule(unpack(Document.from_bytes(mixed(4, primitives, "cold").encode())), _NOW)
         return calls_of(lambda: simulate(outcome.cluster, outcome.graph)) / len(outcome.graph.synapses)

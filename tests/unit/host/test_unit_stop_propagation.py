@@ -1,4 +1,4 @@
-"""What the unit `pacemaker` and that of the node order of each other as they end."""
+"""Stops and restarts propagate between the `pacemaker` compatibility unit and the node's unit."""
 
 import pytest
 
@@ -33,7 +33,7 @@ ORDERED_BY = 400
         ("restart", Unit("active", "running", "stop", job_waits=True), ""),
     ],
 )
-def test_only_what_nobody_has_ordered_is_passed_on_to_the_node(asked, node, order):
+def test_only_actions_not_already_requested_propagate_to_the_node(asked, node, order):
     assert action_for_node(asked, node, ordered_by=ORDERED_BY) == order
 
 
@@ -42,11 +42,11 @@ def test_only_what_nobody_has_ordered_is_passed_on_to_the_node(asked, node, orde
     [("", False, COROSYNC), ("stop", False, COROSYNC), ("restart", False, ""), ("start", True, ""),
      ("start", False, COROSYNC)],
 )  # fmt: skip
-def test_the_stand_ins_follow_a_node_that_does_not_come_back(job, waits, unit):
+def test_compatibility_units_stop_unless_the_node_restarts(job, waits, unit):
     assert unit_to_stop(Unit("deactivating", "stop-post", job, waits), ended_well=True, sbd_runs=True) == unit
 
 
-def test_sbd_stays_where_the_node_has_died():
+def test_sbd_keeps_running_after_a_node_crash():
     node = Unit("deactivating", "stop-post")
     assert unit_to_stop(node, ended_well=False, sbd_runs=True) == PACEMAKER
     assert unit_to_stop(node, ended_well=False, sbd_runs=False) == COROSYNC

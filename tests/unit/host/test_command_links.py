@@ -1,4 +1,4 @@
-"""The tools' names on a machine: whose they are after each step, and after an interruption at any point."""
+"""Installation and removal of command links, including interruption at any step."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def interruptions(monkeypatch: pytest.MonkeyPatch, work: Callable[[], object]) -
 
 
 @BOTH
-def test_all_names_are_ours_until_they_are_taken_back(root: Path) -> None:
+def test_all_commands_are_linked_until_restored(root: Path) -> None:
     before = state(root)
     assert command_links.place(root) == [TAKEN]
     placed = state(root)
@@ -102,7 +102,7 @@ def test_all_names_are_ours_until_they_are_taken_back(root: Path) -> None:
 
 
 @BOTH
-def test_where_only_installed_the_free_names_are_ours(root: Path) -> None:
+def test_plain_installation_links_only_unused_names(root: Path) -> None:
     before = state(root)
     command_links.link_free_names(root)
     offered = state(root)
@@ -132,7 +132,7 @@ def test_an_interrupted_change_is_finished_or_undone_by_the_next(
         assert state(root) == before
 
 
-def test_what_a_package_puts_aside_meanwhile_is_what_comes_back(root: Path) -> None:
+def test_command_updated_by_dpkg_is_restored(root: Path) -> None:
     command_links.place(root)
     (root / "usr/sbin/crm_mon.distrib").write_text("theirs, newer")
     (root / "usr/sbin/crm.distrib").write_text("a package that came later")
@@ -143,7 +143,7 @@ def test_what_a_package_puts_aside_meanwhile_is_what_comes_back(root: Path) -> N
 
 @pytest.mark.parametrize("root", ["rpm"], indirect=True)
 @pytest.mark.parametrize("is_noticed", [True, False])
-def test_what_rpm_writes_into_a_place_meanwhile_is_what_comes_back(root: Path, is_noticed: bool) -> None:
+def test_command_updated_by_rpm_is_restored(root: Path, is_noticed: bool) -> None:
     command_links.place(root)
     for path in (TAKEN, FREE):
         command_links.below(root, path).unlink()
@@ -155,7 +155,7 @@ def test_what_rpm_writes_into_a_place_meanwhile_is_what_comes_back(root: Path, i
     assert [path.read_text() for path in (root / "usr/sbin").iterdir()] == ["theirs, newer"] * 2
 
 
-def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_conflict_is_reported_and_changes_nothing(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     aside = root / "usr/sbin/crm_mon.distrib"
     aside.write_text("somebody's")
     before = state(root)
@@ -174,7 +174,7 @@ def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monk
     assert state(root) == before
 
 
-def test_corosync_may_run_and_has_its_tools_where_it_is_the_engine(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_corosync_stack_keeps_the_corosync_daemon_and_tools(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tool = Path("/usr/sbin/corosync-cfgtool")
     monkeypatch.setattr(command_links, "programs", lambda: {path: OURS / path.name for path in (TAKEN, tool)})
     command_links.below(root, tool).write_text("real")
@@ -188,7 +188,7 @@ def test_corosync_may_run_and_has_its_tools_where_it_is_the_engine(root: Path, m
         command_links.place(root, keeps_corosync=True)
 
 
-def test_without_dpkg_only_free_names_can_be_ours(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_dpkg_only_unused_names_are_linked(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutil, "which", lambda _program: None)
     with pytest.raises(InstallError, match="/usr/sbin/crm_mon belongs to another package"):
         command_links.place(root)

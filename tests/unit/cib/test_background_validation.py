@@ -1,4 +1,4 @@
-"""Large documents are examined and read outside of the event that asks for it; nothing is lost meanwhile."""
+"""Large CIBs are validated and parsed in the background without losing concurrent updates."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def cluster(request: pytest.FixtureRequest) -> Cluster:
     return made
 
 
-def test_a_small_document_is_examined_in_the_event_itself() -> None:
+def test_small_document_is_validated_inline() -> None:
     cluster = Cluster("n1", large=False, validator=validate)
     cluster.form("n1")
     write = cluster.write("n1", WRONG)
@@ -41,7 +41,7 @@ def test_a_small_document_is_examined_in_the_event_itself() -> None:
     assert cluster.answer("n1", write).rc == 78
 
 
-def test_a_change_is_in_force_only_after_it_was_examined(cluster: Cluster) -> None:
+def test_change_takes_effect_only_after_validation(cluster: Cluster) -> None:
     before = cluster.versions()
     write = cluster.write("n1", resource("a"))
     cluster.run()
@@ -57,7 +57,7 @@ def test_a_change_is_in_force_only_after_it_was_examined(cluster: Cluster) -> No
     assert len(cluster.digests()) == 1
 
 
-def test_a_wrong_change_is_refused_with_the_same_words_and_leaves_nothing(cluster: Cluster) -> None:
+def test_invalid_change_gets_the_same_error_and_has_no_effect(cluster: Cluster) -> None:
     small = Cluster("n1", validator=validate)
     small.form("n1")
     spoken = small.write("n1", WRONG)
@@ -81,7 +81,7 @@ def test_a_wrong_change_is_refused_with_the_same_words_and_leaves_nothing(cluste
     assert cluster["n1"].replica.document.to_bytes() == before
 
 
-def test_status_goes_on_while_a_change_is_examined(cluster: Cluster) -> None:
+def test_status_updates_continue_during_validation(cluster: Cluster) -> None:
     change, status = cluster.write("n1", resource("a")), cluster.write("n2", count_up())
     cluster.run()
     assert cluster.outcome("n1", change) is None
@@ -100,7 +100,7 @@ def test_status_goes_on_while_a_change_is_examined(cluster: Cluster) -> None:
     assert cluster.answer("n1", change).rc == 0
 
 
-def test_changes_keep_their_order_though_each_is_examined(cluster: Cluster) -> None:
+def test_validation_preserves_the_order_of_changes(cluster: Cluster) -> None:
     create = cluster.write("n1", resource("a"))
     modify = cluster.write("n1", Request("modify", section="resources", xml=b'<primitive id="a" type="Stateful"/>'))
     delete = cluster.write("n1", Request("delete", section="resources", xml=b'<primitive id="a"/>'))
@@ -113,7 +113,7 @@ def test_changes_keep_their_order_though_each_is_examined(cluster: Cluster) -> N
     assert not has(cluster["n1"], "a")
 
 
-def test_a_change_that_is_asked_for_twice_is_made_once(cluster: Cluster) -> None:
+def test_duplicate_request_is_applied_once(cluster: Cluster) -> None:
     write = cluster.write("n2", resource("a"))
     cluster.run()
     cluster.run(for_ms=5_000)  # the member asks again
@@ -124,7 +124,7 @@ def test_a_change_that_is_asked_for_twice_is_made_once(cluster: Cluster) -> None
     assert cluster["n1"].replica.document.version.epoch == 1
 
 
-def test_what_a_dc_of_the_past_examined_is_carried_out_by_the_next_one(cluster: Cluster) -> None:
+def test_next_dc_applies_a_change_that_its_predecessor_was_validating(cluster: Cluster) -> None:
     write = cluster.write("n2", resource("a"))
     cluster.run()
     cluster.form("n2", "n1")
@@ -141,7 +141,7 @@ def test_what_a_dc_of_the_past_examined_is_carried_out_by_the_next_one(cluster: 
     assert len(cluster.digests()) == 1
 
 
-def test_a_write_that_may_not_outlive_the_term_does_not_wait(cluster: Cluster) -> None:
+def test_immediate_write_does_not_wait_for_validation(cluster: Cluster) -> None:
     waiting = cluster.write("n1", resource("a"))
     cluster.run()
     xml = b'<primitive id="b" class="ocf" provider="heartbeat" type="Dummy"/>'
@@ -162,7 +162,7 @@ def test_a_write_that_may_not_outlive_the_term_does_not_wait(cluster: Cluster) -
     assert len(cluster.digests()) == 1
 
 
-def test_a_change_that_may_not_be_made_any_more_is_refused_after_its_examination(cluster: Cluster) -> None:
+def test_change_that_is_no_longer_allowed_is_rejected_after_validation(cluster: Cluster) -> None:
     write = cluster.write("n1", resource("a"))
     cluster.run()
     role = RoleChanged("dc", "n1", 1, 0, ("n1",), ("n1", "n2"), quorate=False, majority=False, config_writes=False)
@@ -172,7 +172,7 @@ def test_a_change_that_may_not_be_made_any_more_is_refused_after_its_examination
     assert not has(cluster["n1"], "a")
 
 
-def test_a_member_that_reads_the_dcs_document_misses_nothing_that_comes_meanwhile(cluster: Cluster) -> None:
+def test_member_misses_no_update_while_parsing_the_cib(cluster: Cluster) -> None:
     cluster["n1"].apart_is_slow = False
     cluster.form("n1")
     cluster.write("n1", resource("a"), force=True)
@@ -197,7 +197,7 @@ def test_a_member_that_reads_the_dcs_document_misses_nothing_that_comes_meanwhil
     assert len(cluster.digests()) == 1
 
 
-def test_a_member_whose_configuration_came_out_otherwise_asks_for_the_document(cluster: Cluster) -> None:
+def test_member_with_a_mismatched_configuration_requests_the_full_cib(cluster: Cluster) -> None:
     cluster["n1"].apart_is_slow = False
     cluster.write("n1", resource("a"))
     while not any(isinstance(message, Update) for message in cluster.links.get(("n1", "n2"), ())):
@@ -212,7 +212,7 @@ def test_a_member_whose_configuration_came_out_otherwise_asks_for_the_document(c
     assert len(cluster.digests()) == 1
 
 
-def test_an_adoption_ends_when_the_document_was_read_or_cannot_be() -> None:
+def test_adoption_ends_when_parsing_succeeds_or_fails() -> None:
     for data, ok in (
         (b'<cib epoch="7" admin_epoch="0" num_updates="0"><configuration/></cib>', True),
         (b"<cib", False),
@@ -226,7 +226,7 @@ def test_an_adoption_ends_when_the_document_was_read_or_cannot_be() -> None:
         assert node.replica.document.version.epoch == (7 if ok else 0)
 
 
-def test_an_adoption_is_given_up_when_its_term_ends() -> None:
+def test_adoption_is_abandoned_when_its_term_ends() -> None:
     node = Cluster("n1", large=True)["n1"]
     data = b'<cib epoch="7" admin_epoch="0" num_updates="0"><configuration/></cib>'
     point = version_history.start(Document.from_bytes(data).version, "d")
@@ -236,12 +236,12 @@ def test_an_adoption_is_given_up_when_its_term_ends() -> None:
     assert node.replica.document.version.epoch == 0
 
 
-def test_an_answer_to_no_question_changes_nothing(cluster: Cluster) -> None:
+def test_unsolicited_result_is_ignored(cluster: Cluster) -> None:
     assert cluster["n1"].replica.handle(Examined(99, ()), Milliseconds(0)) == []
     assert cluster["n2"].replica.handle(DocumentRead(99, None, "x"), Milliseconds(0)) == []
 
 
-def test_once_all_was_examined_a_small_change_is_judged_on_the_spot() -> None:
+def test_small_change_is_validated_inline_after_a_full_validation() -> None:
     cluster = Cluster("n1", validator=validate)
     cluster["n1"].apart_from = 5_000
     cluster["n1"].start()
@@ -267,7 +267,7 @@ def test_once_all_was_examined_a_small_change_is_judged_on_the_spot() -> None:
     assert cluster.answer("n1", wrong).rc == 78
 
 
-def test_a_document_in_one_line_is_laid_out_on_its_way_to_the_disk(tmp_path: Path) -> None:
+def test_single_line_document_is_indented_when_stored(tmp_path: Path) -> None:
     cluster = Cluster("n1", large=True)
     cluster.form("n1")
     cluster.write("n1", resource("a"))
@@ -281,7 +281,7 @@ def test_a_document_in_one_line_is_laid_out_on_its_way_to_the_disk(tmp_path: Pat
     assert (tmp_path / "cib.xml").read_bytes() == document.to_disk_bytes()
 
 
-def test_messages_that_come_while_a_document_is_read_are_bounded(cluster: Cluster) -> None:
+def test_message_queue_is_bounded_during_parsing(cluster: Cluster) -> None:
     cluster["n1"].apart_is_slow = False
     cluster.form("n1")
     cluster.write("n1", resource("a"), force=True)
@@ -311,7 +311,7 @@ def trying() -> Cluster:
     return made
 
 
-def test_a_member_applies_a_large_patch_apart_and_hears_everything_else_after_it(trying: Cluster) -> None:
+def test_messages_wait_for_a_large_patch_applied_in_the_background(trying: Cluster) -> None:
     write = trying.write("n2", resource("a"))
     trying.run()
     later = trying.write("n1", count_up())
@@ -328,7 +328,7 @@ def test_a_member_applies_a_large_patch_apart_and_hears_everything_else_after_it
     assert len(trying.digests()) == 1
 
 
-def test_who_is_answered_finds_the_write_at_the_own_node(trying: Cluster) -> None:
+def test_client_reads_its_own_write_on_the_local_node(trying: Cluster) -> None:
     trying["n2"].disk_works = False
     write = trying.write("n2", resource("a"), force=True)
     trying.run()
@@ -342,7 +342,7 @@ def test_who_is_answered_finds_the_write_at_the_own_node(trying: Cluster) -> Non
     assert trying.outcome("n2", write) is not None
 
 
-def test_a_patch_that_is_applied_apart_is_not_lost_with_its_dc(trying: Cluster) -> None:
+def test_background_patch_survives_the_loss_of_the_dc(trying: Cluster) -> None:
     trying.write("n1", resource("a"))
     trying.run()
     trying.write("n1", resource("b"))
@@ -358,7 +358,7 @@ def test_a_patch_that_is_applied_apart_is_not_lost_with_its_dc(trying: Cluster) 
     assert len(trying.digests()) == 1
 
 
-def test_what_waits_for_a_large_patch_is_bounded(trying: Cluster) -> None:
+def test_queue_behind_a_large_patch_is_bounded(trying: Cluster) -> None:
     trying.write("n1", resource("a"))
     trying.run()
     for _ in range(1025):
@@ -369,7 +369,7 @@ def test_what_waits_for_a_large_patch_is_bounded(trying: Cluster) -> None:
     assert len(trying.digests()) == 1
 
 
-def test_a_refused_change_after_a_large_one_is_taken_back_and_the_next_one_finds_its_place() -> None:
+def test_rollback_after_a_large_change_does_not_affect_the_next_change() -> None:
     cluster = Cluster("n1", "n2", validator=validate)
     for node in cluster.nodes.values():
         node.try_from = 1_000
@@ -397,7 +397,7 @@ def test_a_refused_change_after_a_large_one_is_taken_back_and_the_next_one_finds
     assert len(cluster.digests()) == 1
 
 
-def test_a_large_request_is_held_to_the_access_lists() -> None:
+def test_acls_apply_to_large_requests() -> None:
     cluster = Cluster("n1", tries=True)
     cluster.form("n1")
     option = b'<cluster_property_set id="o"><nvpair id="acl" name="enable-acl" value="true"/></cluster_property_set>'
@@ -411,7 +411,7 @@ def test_a_large_request_is_held_to_the_access_lists() -> None:
 
 
 @pytest.mark.parametrize(("large", "tries"), [(False, False), (True, False), (True, True)])
-def test_what_is_wrong_is_told_as_the_access_lists_allow(large: bool, tries: bool) -> None:
+def test_validation_errors_respect_acls(large: bool, tries: bool) -> None:
     cluster = Cluster("n1", large=large, tries=tries, validator=validate)
     cluster.form("n1")
     option = b'<cluster_property_set id="o"><nvpair id="acl" name="enable-acl" value="true"/></cluster_property_set>'
@@ -428,7 +428,7 @@ def test_what_is_wrong_is_told_as_the_access_lists_allow(large: bool, tries: boo
     assert cluster.answer("n1", 99).details == ("the id 'hidden' is already in use",)
 
 
-def test_what_became_of_the_cluster_while_a_large_request_was_tried_out_holds() -> None:
+def test_cluster_state_updates_survive_the_trial_of_a_large_request() -> None:
     cluster = Cluster("n1", tries=True)
     cluster.form("n1")
     cluster["n1"].apart_is_slow = True

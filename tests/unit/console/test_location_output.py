@@ -7,7 +7,7 @@ from manage.actions.constraint_listing import listing
 from manage.configuration.graphviz_output import dot_of
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.console.clusters import WELL
-from tests.unit.console.test_glance import picture_of
+from tests.unit.console.test_status_summary import picture_of
 
 LOCATIONS = """
 <rsc_location id="plain" rsc="web" node="n1" score="+INFINITY"/><!-- a remark -->

@@ -1,4 +1,4 @@
-"""Files are there whole or not at all."""
+"""Files are written atomically."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from manage.common.atomic_files import rewrite, write_atomically
 from manage.common.tool_error import Failure
 
 
-def test_a_new_file_has_its_permissions_and_an_earlier_one_keeps_them(tmp_path: Path) -> None:
+def test_new_file_gets_the_given_mode_and_existing_file_keeps_its_mode(tmp_path: Path) -> None:
     path = tmp_path / "a"
     write_atomically(path, b"1", 0o600)
     assert path.stat().st_mode & 0o777 == 0o600
@@ -24,7 +24,7 @@ def test_a_new_file_has_its_permissions_and_an_earlier_one_keeps_them(tmp_path: 
     assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b"2", 0o640)
 
 
-def test_a_link_stays_one_and_a_device_is_written_to(tmp_path: Path) -> None:
+def test_symlinks_and_devices_are_written_through(tmp_path: Path) -> None:
     (tmp_path / "target").write_bytes(b"old")
     link = tmp_path / "link"
     link.symlink_to("target")
@@ -34,7 +34,7 @@ def test_a_link_stays_one_and_a_device_is_written_to(tmp_path: Path) -> None:
     write_atomically("/dev/null", b"nothing")
 
 
-def test_what_fails_leaves_the_earlier_file_and_nothing_beside_it(
+def test_failed_write_keeps_the_old_file_and_leaves_no_temporary_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "a"
@@ -50,7 +50,7 @@ def test_what_fails_leaves_the_earlier_file_and_nothing_beside_it(
     assert path.read_bytes() == b"old"
 
 
-def test_a_file_that_others_hold_open_stays_the_same_one(tmp_path: Path) -> None:
+def test_file_held_open_keeps_its_inode(tmp_path: Path) -> None:
     path = tmp_path / "a"
     path.write_bytes(b"a long old content")
     path.chmod(0o640)
@@ -63,7 +63,7 @@ def test_a_file_that_others_hold_open_stays_the_same_one(tmp_path: Path) -> None
     assert [each.name for each in tmp_path.iterdir()] == ["a"]
 
 
-def test_without_room_for_all_of_it_a_file_stays_as_it_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_leaves_the_file_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "a"
     path.write_bytes(b"old")
 
@@ -77,7 +77,7 @@ def test_without_room_for_all_of_it_a_file_stays_as_it_was(tmp_path: Path, monke
     assert path.read_bytes() == b"old"
 
 
-def test_who_reads_while_a_file_is_rewritten_gets_all_of_the_new_one(tmp_path, monkeypatch):
+def test_concurrent_reader_gets_the_complete_new_contents(tmp_path, monkeypatch):
     path = tmp_path / "a"
     path.write_bytes(b"old")
     allocate, reads = os.posix_fallocate, []
@@ -95,7 +95,7 @@ def test_who_reads_while_a_file_is_rewritten_gets_all_of_the_new_one(tmp_path, m
 
 
 @pytest.mark.parametrize(("lock", "wait_s"), [(fcntl.flock, 3600), (fcntl.lockf, 0.01)])
-def test_the_lock_of_another_program_keeps_nobody_for_ever(tmp_path, monkeypatch, lock, wait_s):
+def test_wait_for_a_foreign_lock_is_bounded(tmp_path, monkeypatch, lock, wait_s):
     monkeypatch.setattr(atomic_write, "LOCK_WAIT_S", wait_s)
     path = tmp_path / "a"
     path.write_bytes(b"old")

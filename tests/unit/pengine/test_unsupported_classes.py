@@ -1,4 +1,4 @@
-"""What Pacekeeper has no runner for is left alone by its clusters, and only by them."""
+"""A live cluster ignores resources of unsupported classes. Simulations of files treat them as Pacemaker does."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def orders(outcome: Outcome) -> set[str]:
     }  # fmt: skip
 
 
-def test_the_list_of_classes_is_that_of_the_executor(tmp_path: Path) -> None:
+def test_supported_classes_match_the_executor(tmp_path: Path) -> None:
     finder = AgentFinder(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path), tmp_path, {})
     with pytest.raises(AgentNotFound) as refused:
         finder.prepare(Operation("x", AgentName("nagios", "", "x"), "start", 0, 1000, {}))
@@ -88,13 +88,13 @@ def test_the_list_of_classes_is_that_of_the_executor(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("resource", [UPSTART, CLONE])
 @pytest.mark.parametrize("leftovers", ["", FAILED_STOP])
-def test_it_is_neither_probed_nor_started_nor_fenced_for(resource: str, leftovers: str) -> None:
+def test_unsupported_resource_causes_no_probe_start_or_fencing(resource: str, leftovers: str) -> None:
     outcome = decided(resource, "", leftovers)
     assert orders(outcome) == set()
     assert [note for note in outcome.notes if note.startswith("rem is not run: Pacekeeper ")] == outcome.notes
 
 
-def test_what_needs_it_does_not_start_and_is_told_why() -> None:
+def test_dependants_stay_stopped_with_a_reason() -> None:
     constraints = colocation("a", "rem") + colocation("b", "a") + order("rem", "c") + order("rem", "d", "Optional")
     outcome = decided(UPSTART + dummy("a", "b", "c", "d"), constraints)
     assert {text.split("_")[0] for text in orders(outcome) if "_start_" in text} == {"d"}
@@ -103,23 +103,23 @@ def test_what_needs_it_does_not_start_and_is_told_why() -> None:
     assert any(note.startswith("c cannot start") and "rem" in note for note in outcome.notes)
 
 
-def test_what_an_earlier_version_left_of_a_deleted_one_leads_to_nothing() -> None:
+def test_history_of_a_deleted_unsupported_resource_causes_no_action() -> None:
     outcome = decided(dummy(), "", FAILED_STOP)
     assert (orders(outcome), outcome.notes) == (set(), [])
 
 
-def test_what_runs_under_the_name_of_something_that_is_not_run_is_stopped() -> None:
+def test_active_resource_redefined_as_unsupported_is_stopped() -> None:
     outcome = decided(UPSTART, "", RUNNING_DUMMY)
     assert "rem_stop_0 n1" in orders(outcome)
     assert not any("start" in text for text in orders(outcome))
 
 
-def test_files_are_decided_about_as_pacemaker_does() -> None:
+def test_files_are_scheduled_as_in_pacemaker() -> None:
     outcome = schedule(unpack(document('<primitive id="rem" class="made-up" type="nginx"/>')), NOW)
     assert "rem_start_0 n1" in orders(outcome) or "rem_start_0 n2" in orders(outcome)
 
 
-def test_successive_decisions_know_it_too() -> None:
+def test_incremental_runs_ignore_unsupported_resources() -> None:
     first = document(UPSTART + dummy("a", "b"), colocation("a", "rem"))
     live = LiveDocument(Document(first.copy().root), as_run=True)
     decisions = IncrementalScheduler()
@@ -132,7 +132,7 @@ def test_successive_decisions_know_it_too() -> None:
         first = after
 
 
-def test_the_worker_of_a_cluster_leaves_it_alone() -> None:
+def test_live_worker_ignores_unsupported_resources() -> None:
     worker = Worker(as_run=True)
     worker.handle(wire.encode_request(wire.LoadDocument(document(UPSTART).to_compact_bytes())))
     answer = worker.handle(wire.encode_request(wire.Schedule(1, NOW)))
