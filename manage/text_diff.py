@@ -55,7 +55,10 @@ def configuration_text(data: bytes) -> str:
 
 
 def _with_masks(data: bytes, obscure: tuple[str, ...] = PATTERNS) -> str:
-    """Return the configuration with each line in both real and masked form, so that a diff detects changed secrets."""
+    """Return the configuration in crm syntax, with each line in two forms: with secrets and with secrets masked.
+
+    A diff can then detect a changed secret without showing it.
+    """
     return _paired(_text(data, ()), _text(data, obscure))
 
 

@@ -51,7 +51,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 def report_problems(session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None) -> bool:
     """Print the working copy's errors and warnings, and return whether there are errors.
 
-    For `since_base`, see `problems`.
+    With `since_base`, errors that predate the pending changes become warnings, and older warnings are omitted.
     """
     asks_agents = not since_base or session.backend.live or session.interactive
     found = find_problems(session, copy or session.copy, since_base=since_base, asks_agents=asks_agents)

@@ -82,7 +82,9 @@ class HaConfig:
         return Timing(self.keepalive, self.warntime, self.deadtime, self.initdead)
 
     def ties(self) -> Tiebreakers:
-        """Return the settings that decide whether a node may continue without its peer."""
+        """Return the tiebreaker settings, which decide whether a node of a two-node cluster may continue without its
+        peer.
+        """
         return Tiebreakers("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
 
     def settings(self) -> ClusterSettings:
@@ -232,7 +234,7 @@ class _Parser:
             self.report("warning", number, "unknown directive, the line is ignored", words[0], expected)
 
     def check(self, local_node: str) -> None:
-        """Check the rules that involve more than one line."""
+        """Validate the ha.cf settings that depend on each other across several lines."""
         if "engine" in self.draft.failed:
             return  # the remaining rules depend on the cluster stack
         if self.draft.engine == "corosync":
@@ -350,7 +352,7 @@ class _Parser:
             expected = f"more than keepalive, which is {keepalive}ms"
             self.report("error", self._line("deadtime", "keepalive"), "deadtime: too short", f"{deadtime}ms", expected)
         elif (given := draft.durations.get("warntime", warntime)) != warntime:
-            text = f"warntime: out of range, {warntime}ms is used instead"
+            text = f"warntime: out of range, {warntime}ms is used"
             expected = f"between keepalive ({keepalive}ms) and deadtime ({deadtime}ms)"
             self.report("warning", self._line("warntime"), text, f"{given}ms", expected)
         elif deadtime < 3 * keepalive:
