@@ -33,6 +33,7 @@ if TYPE_CHECKING:
         cluster_engine,
         cluster_fence_test,
         cluster_health,
+        cluster_info,
         cluster_init,
         cluster_join,
         cluster_leave,
@@ -54,6 +55,7 @@ else:
     cluster_drill = on_demand("crmsh.levels.cluster_drill")
     cluster_engine = on_demand("crmsh.levels.cluster_engine")
     cluster_health = on_demand("crmsh.levels.cluster_health")
+    cluster_info = on_demand("crmsh.levels.cluster_info")
     cluster_init = on_demand("crmsh.levels.cluster_init")
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
@@ -305,14 +307,16 @@ LEVEL = Level(
     summary="set up, start, stop and check the cluster",
     commands=commands(
         Command("init", _serialized("init", cluster_init.init, "qdevice"),
-                "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [--valid MINUTES]",
+                "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [OPTION…]",
                 "create a new cluster on this machine", complete=value_completion.new_cluster,
                 example="init -y -n shop -i eth0"),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
                 "invite a new node and print its join command", arguments=("--remote|--guest|--valid|--withdraw",),
                 repeat=True, example="add n3"),
-        Command("join", cluster_join.join, "join [-y] ADDRESS TOKEN", "join this machine to an existing cluster",
-                example='join 10.0.0.1 "$TOKEN"'),
+        Command("join", cluster_join.join, "join [-y] [--if-needed] [--standby] {ADDRESS TOKEN|--token-file FILE}",
+                "join this machine to an existing cluster", example='join 10.0.0.1 "$TOKEN"'),
+        Command("info", cluster_info.info, "info", "show which cluster this machine belongs to", maximum=0,
+                example="info"),
         Command("start", _service("start"), "start [--all|NODE…]",
                 "start the cluster services on this node or on other nodes", arguments=("node",), repeat=True,
                 example="start --all"),
@@ -324,7 +328,8 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",
                 arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", _serialized("remove", node_removal.remove), "remove [-F] [-y] {NODE…|--qdevice}",
+        Command("remove", _serialized("remove", node_removal.remove),
+                "remove [-F] [-y] {[--if-needed] NODE…|--qdevice}",
                 "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3"),
         Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",

@@ -200,7 +200,7 @@ def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[C
         Completion("-y", "do not prompt"),
         Completion("-n", "name"),
         Completion("-i", "network"),
-        Completion("--valid"),
+        *map(Completion, ("--valid", "--if-needed", "--deadtime", "--node", "--key-file")),
         Completion("--engine", "the cluster stack"),
         *([] if before else [Completion("qdevice", "add a Corosync quorum device")]),
     ]
