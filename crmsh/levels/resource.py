@@ -26,7 +26,7 @@ else:
     resource_failures = on_demand("crmsh.levels.resource_failures")
     value_completion = on_demand("crmsh.shell.value_completion")
 
-SECRET_USAGE = "secret RSC {set PARAM [VALUE]|stash PARAM|unstash PARAM|delete PARAM|show PARAM|check PARAM}"
+SECRET_USAGE = "secret RSC {set PARAM [VALUE]|{store|stash|unstash|delete|show|check} PARAM}"
 _OPERATIONS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from"
 
 

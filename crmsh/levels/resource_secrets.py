@@ -5,6 +5,9 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable
+from typing import Literal
+
+from msgspec import Struct
 
 from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.levels.command_framework import CommandError, ShellSession
@@ -21,18 +24,42 @@ from manage.configuration.working_copy import WorkingCopy
 _TAG = "instance_attributes"
 
 
+class SecretResult(Struct, frozen=True):
+    """The result of setting or storing a secret."""
+
+    result: Literal["changed", "unchanged"]
+
+
+class SecretValue(Struct, frozen=True):
+    """The value of a secret on this node."""
+
+    value: str
+
+
+class SecretComparison(Struct, frozen=True):
+    """The comparison of a secret with its copies on the other nodes."""
+
+    identical: dict[str, bool]
+    """For each other node, whether it is known to have the same value."""
+
+
 def secret(session: ShellSession, arguments: list[str]) -> None:
-    """Run a `secret` subcommand: set, stash, unstash, delete, show or check."""
+    """Run a `secret` subcommand: set, store, stash, unstash, delete, show or check."""
     resource, verb, name = arguments[:3]
     run = _VERBS.get(verb)
     if run is None or (len(arguments) == 4 and verb != "set"):
         raise CommandError(f"usage: {SECRET_USAGE}")
+    if verb != "store":
+        _require_primitive(session, resource)
+    run(session, Secret(resource, name), arguments[3:])
+
+
+def _require_primitive(session: ShellSession, resource: str) -> None:
     try:
         if find_resource(read_copy(session.backend), resource).tag not in ("primitive", "template"):
             raise CommandError(f"'{resource}' is not a primitive, so it has no agent parameters")
     except ActionError as error:
         raise CommandError(error.text, rc=error.rc) from None
-    run(session, Secret(resource, name), arguments[3:])
 
 
 def _nodes(session: ShellSession) -> list[str]:
@@ -84,8 +111,10 @@ def _distribute(session: ShellSession, of: Secret, value: str) -> None:
         )
 
 
-def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
-    known = _in_cib(session, of) == MARK
+def _store(session: ShellSession, of: Secret, words: list[str]) -> None:
+    """Write the secret files unless all nodes already have the value. The resource need not exist yet."""
+    if not session.dry_run:
+        reject_on_trial_copy(session.backend, "'resource secret'")
     value = words[0] if words else ask_secret(f"{of.name} of {of.resource}")
     if not value and not words:
         raise CommandError(f"no value was given for '{of.name}': nothing was changed")
@@ -94,13 +123,23 @@ def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
             "the value was visible in the process list and is in your shell history: to be prompted "
             f"instead, run 'crm resource secret {of.resource} set {of.name}'"
         )
+    if of.has_value(value) and not any(of.compare(_nodes(session)).values()):
+        session.report(SecretResult("unchanged"))
+        return
+    is_replaced = os.path.exists(of.path)
     _distribute(session, of, value)
-    if known:
+    session.report(SecretResult("changed"))
+    if is_replaced:
         session.info(
             f"the cluster does not detect a changed secret: run 'crm resource restart {of.resource}' to apply it"
         )
-    else:
+
+
+def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
+    _store(session, of, words)
+    if _in_cib(session, of) != MARK:
         _write(session, of, MARK)
+        session.report(SecretResult("changed"))
 
 
 def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
@@ -163,11 +202,13 @@ def _refuse_unpermitted(of: Secret) -> None:
 
 
 def _show(session: ShellSession, of: Secret, _: list[str]) -> None:
-    session.out(of.read())
+    value = of.read()
+    session.report(SecretValue(value), value)
 
 
 def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
     found = of.compare(_nodes(session))
+    session.report(SecretComparison({node: not wrong for node, wrong in found.items()}))
     for node, wrong in found.items():
         session.out(f"{node}: {wrong or 'identical'}")
     if any(found.values()):
@@ -178,6 +219,7 @@ def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
 
 _VERBS: dict[str, Callable[[ShellSession, Secret, list[str]], None]] = {
     "set": _set,
+    "store": _store,
     "stash": _stash,
     "unstash": _unstash,
     "delete": _delete,

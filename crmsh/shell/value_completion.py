@@ -69,7 +69,7 @@ def secret(session: ShellSession, before: list[str], text: str) -> list[Completi
     if not before:
         return source(session, "primitive")
     if len(before) == 1:
-        return [Completion(verb) for verb in ("set", "stash", "unstash", "delete", "show", "check")]
+        return [Completion(verb) for verb in ("set", "store", "stash", "unstash", "delete", "show", "check")]
     return parameter(session, [before[0], "set"], text) if len(before) == 2 else []
 
 
