@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.timing_documents import CorosyncTiming, NodeTimeouts
 from heartbeat.config.corosync_conf import BadConf
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_values import BadValue, duration
@@ -80,12 +81,13 @@ def _token(word: str) -> int:
 
 
 def _print_timeouts(session: ShellSession, rollout: Rollout) -> None:
+    nodes, lines = {}, []
     for node, ring in rollout.rings.items():
-        lost = (
-            "an unresponsive node is declared lost after "
-            f"{timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms}ms"
-        )
-        session.out(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
+        deadtime_ms = timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms
+        nodes[node] = NodeTimeouts(ring.token_ms, ring.consensus_ms, deadtime_ms)
+        lost = f"an unresponsive node is declared lost after {deadtime_ms}ms"
+        lines.append(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
+    session.report(CorosyncTiming(nodes), "\n".join(lines))
     with local_corosync.conf_errors_as_failure():
         more_ms = timeouts.coefficient_ms(rollout.root)
         if more_ms and len(node_list.listed(rollout.root)) > 2:
