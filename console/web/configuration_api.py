@@ -16,13 +16,12 @@ from console.web.draft_route_helpers import DraftContext
 from console.web.error_responses import API
 from ipc import exit_codes
 from manage.common.tool_error import Failure
-from manage.configuration.as_json import values_of
+from manage.configuration.as_json import exported
 from manage.configuration.show import select, xml_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.agent_names import full_name
 from manage.language.secret_values import PATTERNS
-from manage.wizards.definition import load, names
-from manage.wizards.descriptions import as_entry, as_value
+from manage.wizards.descriptions import wizard_details, wizard_list
 
 LINES, XML = ("text/x-crm", "text/plain"), ("application/xml", "text/xml")
 _V1 = f"{API}v1"
@@ -71,11 +70,11 @@ class Configuration:
 
     async def _wizards(self, request: Request) -> Response:
         """List all wizards."""
-        return _json({"wizards": [as_entry(load(name)) for name in names()]})
+        return _json(wizard_list())
 
     async def _wizard(self, request: Request) -> Response:
         """Return a wizard's parameters."""
-        return _json(as_value(wizard_named(request.path_params["name"])))
+        return _json(wizard_details(wizard_named(request.path_params["name"]), {}))
 
 
 def etag(copy: WorkingCopy) -> str:
@@ -94,9 +93,9 @@ def negotiated_response(request: Request, copy: WorkingCopy, element: Element | 
         return Response(lines_of(copy, elements), headers=headers, media_type=LINES[0])
     if any(kind in accepted for kind in XML):
         return Response(xml_of(copy, elements, PATTERNS), headers=headers, media_type=XML[0])
-    values = [values_of(each, PATTERNS) for each in elements]
+    found = exported(elements, PATTERNS)
     return Response(
-        msgspec.json.encode({"objects": values} if element is None else values[0]), headers=headers,
+        msgspec.json.encode(found if element is None else found.objects[0]), headers=headers,
         media_type="application/json",
     )  # fmt: skip
 

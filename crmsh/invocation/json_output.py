@@ -6,7 +6,7 @@ import json
 from typing import Literal
 
 import msgspec
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 
 class Message(Struct, frozen=True):
@@ -19,14 +19,19 @@ class Message(Struct, frozen=True):
     """Additional lines."""
 
 
-class Outcome(Struct, frozen=True, omit_defaults=True):
+class Outcome(Struct, frozen=True):
     """The keys that are added to the document of every command."""
 
     ok: bool
-    """Whether the exit code is 0."""
+    """Whether the command ran without an error. A check that finds a problem reports an error."""
     messages: list[Message]
-    result: Literal["failed"] | None = None
+    result: Literal["failed"] | UnsetType = UNSET
     """Present if the command failed."""
+
+
+def json_text(document: Struct) -> str:
+    """Return a document without the keys of `Outcome`, for commands that have their own --json argument."""
+    return msgspec.json.format(msgspec.json.encode(document)).decode()
 
 
 class JsonOutput:
@@ -36,15 +41,19 @@ class JsonOutput:
         self._keys: dict[str, object] = {}
         self._messages: list[Message] = []
 
-    def add(self, document: Struct) -> None:
-        """Add the fields of a document as top-level keys."""
-        self._keys |= msgspec.to_builtins(document, str_keys=True)
+    def add(self, document: Struct, *, append: bool = False) -> None:
+        """Add the fields of a document as top-level keys. With `append`, lists extend those reported earlier."""
+        for key, value in msgspec.to_builtins(document, str_keys=True).items():
+            if append and isinstance(earlier := self._keys.get(key), list):
+                earlier.extend(value)
+            else:
+                self._keys[key] = value
 
     def add_message(self, level: str, text: str, details: list[str]) -> None:
         """Record a message."""
         self._messages.append(Message(level.lower(), text, details))
 
-    def text(self, *, ok: bool, failed: bool) -> str:
+    def text(self, *, ok: bool) -> str:
         """Return the complete object. It is ASCII, so that neither the locale nor an undecodable name can break it."""
-        self.add(Outcome(ok, self._messages, "failed" if failed else None))
+        self.add(Outcome(ok, self._messages, UNSET if ok else "failed"))
         return json.dumps(self._keys, indent=2) + "\n"

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from itertools import product
 
+from msgspec import Struct
+
 from crmsh.levels.command_framework import CommandError, ShellSession
 from lrmd.messages import AgentName, Operation
 from manage.actions.run_on_nodes import run_on
@@ -21,8 +23,56 @@ _NOT_RUNNING = 7
 TRIAL_S = 600
 
 
+class AgentResult(Struct, frozen=True):
+    """The result of an agent action."""
+
+    action: str
+    rc: int
+    """The agent's exit code."""
+    reason: str
+    stdout: str
+    stderr: str
+
+
+class AgentCheck(Struct, frozen=True):
+    """The result of one OCF conformance check."""
+
+    name: str
+    passed: bool
+    optional: bool
+    """Whether the agent may be used even if this check fails."""
+    problem: str
+
+
+class AgentChecks(Struct, frozen=True):
+    """The results of the OCF conformance checks."""
+
+    checks: list[AgentCheck]
+
+
+class ResourceTestStep(Struct, frozen=True):
+    """One action of a resource test."""
+
+    node: str
+    resource: str
+    action: str
+    """`check`, `start` or `stop`."""
+    passed: bool
+    rc: int
+    output: str
+
+
+class ResourceTest(Struct, frozen=True):
+    """The actions that a resource test ran, in order."""
+
+    steps: list[ResourceTestStep]
+
+
 def _report_result(session: ShellSession, action: str, operation: Operation, ran: LocalAgentResult) -> None:
-    session.out(f"{format_operation_result(action, operation, ran)}\n{ran.out}{ran.err}".rstrip())
+    session.report(
+        AgentResult(action, ran.code, ran.reason, ran.out, ran.err),
+        f"{format_operation_result(action, operation, ran)}\n{ran.out}{ran.err}".rstrip(),
+    )
     if ran.code:
         raise CommandError(f"{action} failed" + (f": {ran.reason}" if ran.reason else ""), rc=ran.code)
 
@@ -57,7 +107,8 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
         advice += not finding.good and finding.is_advice
         wrong += not finding.good and not finding.is_advice
         verdict = "right" if finding.good else f"{'advice' if finding.is_advice else 'wrong'}: {finding.said}"
-        session.out(f"{finding.what}: {verdict}")
+        check = AgentCheck(finding.what, finding.good, finding.is_advice, finding.said)
+        session.report(AgentChecks([check]), f"{finding.what}: {verdict}", append=True)
     if wrong:
         raise CommandError(f"{agent.type} is not ready for a cluster: {wrong} of {steps} checks failed")
     session.out(f"{agent.type} passed all {steps} checks" + (f", {advice} of them with advice" if advice else ""))
@@ -99,8 +150,9 @@ def try_resources(session: ShellSession, arguments: list[str]) -> None:
     def run_step(action: str, name: str, node: str, expected: int = 0) -> bool:
         (ran,) = run_on([node], ["crm_resource", f"--force-{action}", "-r", name], TRIAL_S)
         passed = ran.reached and ran.code == expected
-        error = f"exit code {ran.code}, not {expected}: {ran.err.strip() or ran.out.strip()}"
-        session.out(f"{node}: {name} {action}: {'right' if passed else error}")
+        step = ResourceTestStep(node, name, action, passed, ran.code, ran.err.strip() or ran.out.strip())
+        verdict = "right" if passed else f"exit code {ran.code}, not {expected}: {step.output}"
+        session.report(ResourceTest([step]), f"{node}: {name} {action}: {verdict}", append=True)
         return passed
 
     for name, node in product(names, nodes):

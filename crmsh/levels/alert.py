@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from datetime import datetime
 
+from msgspec import Struct
+
 from crmd.alerts.agent_runner import AlertRun, run, user
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
@@ -13,6 +15,23 @@ from crmsh.levels.command_framework import Command, CommandError, Completion, Le
 from ipc.files.node_directories import NodeDirectories
 from lrmd.agent_environment import base_environment
 from manage.common.crm_syntax_errors import did_you_mean
+
+
+class AlertDelivery(Struct, frozen=True):
+    """One run of an alert agent."""
+
+    path: str
+    recipient: str
+    problem: str
+    """Empty if the agent succeeded."""
+    took_ms: int
+    output: str
+
+
+class AlertDeliveries(Struct, frozen=True):
+    """The runs of an alert agent, one for each recipient."""
+
+    deliveries: list[AlertDelivery]
 
 
 def test(session: ShellSession, arguments: list[str]) -> None:
@@ -52,8 +71,9 @@ def _deliver(session: ShellSession, alert: AlertTarget, event: AlertEvent, numbe
     ended = run(AlertRun(number, alert.id, alert.path, alert.timeout_ms, environment | told))
     whom = f" for {alert.recipient}" if alert.recipient else ""
     rights = f", run as {user()}" if user() else ""
-    session.out(f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms")
-    session.out(ended.output)
+    text = f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms\n{ended.output}"
+    delivery = AlertDelivery(alert.path, alert.recipient, ended.problem, ended.took_ms, ended.output)
+    session.report(AlertDeliveries([delivery]), text, append=True)
     return not ended.problem
 
 

@@ -6,17 +6,21 @@ import secrets
 from datetime import UTC, datetime
 from pathlib import Path
 
-from cib.disk.archived_versions import archived
+from msgspec import Struct
+
+from cib.disk.archived_versions import ArchivedCib, archived
 from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import Element, children, clone, parse_xml, to_line
 from cib.typed_views.empty_cib import empty_document
 from crmd.client import ClientError
+from crmd.messages import Divergence
 from crmsh.invocation.cib_selection import file_backend, live_backend, open_backend
 from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_names, shadow_path
 from crmsh.levels.autocommit import FORCE_WORDS
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.dry_run import dry_run_backend_for
+from crmsh.levels.json_documents import Diff, Names
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
@@ -30,6 +34,18 @@ from manage.text_diff import configuration_differences
 LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10
 """The default number of archived configurations to list."""
+
+
+class ConflictingCopies(Struct, frozen=True):
+    """This node's conflicting copies of the configuration."""
+
+    divergences: tuple[Divergence, ...]
+
+
+class Archives(Struct, frozen=True):
+    """This node's archived configurations, newest first."""
+
+    archives: list[ArchivedCib]
 
 
 def _existing(session: ShellSession, name: str) -> Path:
@@ -103,7 +119,8 @@ def use(session: ShellSession, arguments: list[str]) -> None:
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
     """List the shadow CIBs."""
-    session.out("\n".join(shadow_names()))
+    names = shadow_names()
+    session.report(Names(names), "\n".join(names))
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
@@ -140,7 +157,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     except BackendError as error:
         raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
     if isinstance(live, DryRunBackend):
-        session.out("\n".join(live.lines()))
+        session.report(*live.take_report())
         return
     session.info(f"committed '{name}' shadow CIB to the cluster")
 
@@ -164,7 +181,8 @@ def _confirm_removed_resources(session: ShellSession, cib: Element, configuratio
 def diff(session: ShellSession, arguments: list[str]) -> None:
     """Show the differences between the current shadow CIB and the live CIB."""
     names = ("live", session.backend.name)
-    session.out("\n".join(configuration_differences(_active().read(), session.backend.read(), names)))
+    text = "\n".join(configuration_differences(_active().read(), session.backend.read(), names))
+    session.report(Diff(text), text)
 
 
 def divergences(session: ShellSession, arguments: list[str]) -> None:
@@ -173,11 +191,13 @@ def divergences(session: ShellSession, arguments: list[str]) -> None:
         kept = live_backend().client().divergences()
     except (BackendError, ClientError) as error:
         raise CommandError(error.text, error.details, error.rc) from error
+    lines = []
     for each in kept:
         when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
         # A manually edited or corrupt file has no version.
         version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
-        session.out(f"{each.path}: {version}saved {when}: {each.reason}")
+        lines.append(f"{each.path}: {version}saved {when}: {each.reason}")
+    session.report(ConflictingCopies(kept), "\n".join(lines))
     if not kept:
         session.info("this node has no conflicting copies of the configuration; other nodes keep their own copies")
         return
@@ -193,8 +213,11 @@ def archives(session: ShellSession, arguments: list[str]) -> None:
         found = archived(directory)
     except OSError as error:
         raise CommandError(f"cannot read the earlier versions in {directory}: {error.strerror}") from None
-    for each in found[: _count(arguments)]:
-        session.out(f"{each.path}: version {each.version}{', written ' if each.written else ''}{each.written}")
+    shown = list(found[: _count(arguments)])
+    lines = [
+        f"{each.path}: version {each.version}{', written ' if each.written else ''}{each.written}" for each in shown
+    ]
+    session.report(Archives(shown), "\n".join(lines))
     session.info(
         "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
     )

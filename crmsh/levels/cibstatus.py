@@ -6,17 +6,21 @@ import os
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
 
+from msgspec import Struct
+
 from cib.tree.xml import MalformedXml, parse_xml, to_text
 from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
 from crmsh.invocation.cib_selection import file_backend
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.json_documents import Text, Value
 from crmsh.shell.completion_sources import source
 from crmsh.tools import crm_simulate
 from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import UsageError
+from manage.configuration.predicted_actions import prediction_of
 from manage.simulation.editable_status import StatusCopy
 from manage.simulation.injected_events import (
     ACTIVATING,
@@ -31,7 +35,10 @@ from manage.simulation.injected_events import (
     ResultInjected,
     TicketModified,
 )
+from manage.status.display_options import ShowOptions
+from manage.status.json_html_output import Status, status_document
 from manage.status.queries import active_nodes
+from manage.status.service_status import read_status_with_services
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",
               "master", "failed_master")  # fmt: skip
@@ -41,6 +48,12 @@ STATUSES = {"done": None, "timeout": 1, "error": 1, "notsupported": 3}
 OPERATIONS = ("probe", "monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from")
 NODE_STATES = ("online", "offline", "unclean")
 TICKET_STATES = ("grant", "revoke", "standby", "activate")
+
+
+class SimulatedStatus(Struct, frozen=True):
+    """The status after a simulated transition."""
+
+    status: Status
 
 
 def _copy(session: ShellSession) -> StatusCopy:
@@ -83,13 +96,15 @@ def save(session: ShellSession, arguments: list[str]) -> None:
 
 def origin(session: ShellSession, arguments: list[str]) -> None:
     """Print the source from which the status was loaded."""
-    session.out(_copy(session).origin)
+    name = _copy(session).origin
+    session.report(Value(name), name)
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print the status as XML, or list the changes made to it."""
     status = _copy(session)
-    session.out("\n".join(status.changes) if arguments else to_text(status.status))
+    text = "\n".join(status.changes) if arguments else to_text(status.status)
+    session.report(Text(text), text)
 
 
 def quorum(session: ShellSession, arguments: list[str]) -> None:
@@ -216,6 +231,9 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
             options.append(f"--show-{word}")
         elif word != "nograph" and word.strip("v"):
             raise CommandError(f"unknown argument '{word}': expected scores, utilization, nograph")
+    if session.json:
+        _report_simulation(session, arguments, executes=how == "--simulate")
+        return
     # Use an in-memory file, so that nothing is left behind if the shell is killed.
     with open(os.memfd_create("cib.xml"), "wb") as file:
         file.write(_copy(session).document)
@@ -224,6 +242,16 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
             code = crm_simulate.main([*options, "--xml-file", f"/proc/self/fd/{file.fileno()}"])
     if code:
         raise CommandError("the simulation did not complete", rc=code)
+
+
+def _report_simulation(session: ShellSession, arguments: list[str], *, executes: bool) -> None:
+    status = _copy(session)
+    scores, utilization = "scores" in arguments, "utilization" in arguments
+    session.report(prediction_of(status.document, operations=executes, scores=scores, utilization=utilization))
+    if executes:
+        after = StatusCopy(status.origin, status.document)
+        after.run_transition()
+        session.report(SimulatedStatus(status_document(read_status_with_services(after.document), ShowOptions())))
 
 
 def _complete_operation(session: ShellSession, before: list[str], text: str) -> list[Completion]:

@@ -9,7 +9,9 @@ import sys
 import time
 from contextlib import nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
+
+from msgspec import Struct
 
 from crmd.client_errors import ClientError
 from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
@@ -20,7 +22,7 @@ from ipc import entry_points
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.actions.edit_configuration import set_property
-from manage.actions.run_on_nodes import is_local_node, known_nodes, put_file, run_on
+from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, put_file, run_on
 from manage.cib_backend import BackendError
 from manage.text_diff import differences
 
@@ -74,6 +76,42 @@ else:
 COMMAND_TIMEOUT_S = 300
 _ABSENT = 66
 _SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSENT}; exec cat "$1"'
+
+
+class Membership(Struct, frozen=True):
+    """The membership and quorum as this node sees them."""
+
+    node: str
+    controller_state: str
+    """For example `S_IDLE` or `S_NOT_DC`."""
+    membership: int
+    """The membership number, or 0 if this node is not a member."""
+    members: tuple[str, ...]
+    quorate: bool
+    quorum_basis: str
+    dc: str | None
+    notes: tuple[str, ...]
+
+
+class NodeResults(Struct, frozen=True):
+    """The results of the commands that ran on the nodes."""
+
+    nodes: list[NodeResult]
+
+
+class FileComparison(Struct, frozen=True):
+    """The comparison of a local file with its copy on another node."""
+
+    node: str
+    state: Literal["identical", "differs", "missing", "unreadable"]
+    diff: str = ""
+    """Empty with `--checksum`."""
+
+
+class FileComparisons(Struct, frozen=True):
+    """The comparisons with all selected nodes."""
+
+    nodes: list[FileComparison]
 
 
 def _heartbeat(session: ShellSession, *arguments: str) -> None:
@@ -196,8 +234,9 @@ def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *
     """Run a command on nodes and print their output. Raise CommandError if it fails on any node."""
     failed = []
     for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
-        for line in ran.out.splitlines():
-            session.out(f"{ran.node}: {line}")
+        session.report(
+            NodeResults([ran]), "\n".join(f"{ran.node}: {line}" for line in ran.out.splitlines()), append=True
+        )
         if ran.code:
             failed.append(ran.node)
             why = ran.err.strip() or f"exit code {ran.code}"
@@ -224,7 +263,9 @@ def copy_file(session: ShellSession, arguments: list[str]) -> None:
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     refused = []
-    for ran in put_file(nodes, name, content, mode, COMMAND_TIMEOUT_S):
+    results = put_file(nodes, name, content, mode, COMMAND_TIMEOUT_S)
+    session.report(NodeResults(results))
+    for ran in results:
         if ran.code:
             refused.append(ran.node)
             session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
@@ -244,20 +285,24 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     nodes = [node for node in _nodes(session, named or ["--all"]) if not is_local_node(node)]
-    different, unseen = [], []
+    found, lines = [], []
     for ran in run_on(nodes, ["sh", "-c", _SHOW, "sh", name], COMMAND_TIMEOUT_S):
         if ran.code == _ABSENT:
-            session.out(f"{ran.node}: there is no such file")
-            different.append(ran.node)
+            found.append(FileComparison(ran.node, "missing"))
+            lines.append(f"{ran.node}: there is no such file")
         elif ran.code:
+            found.append(FileComparison(ran.node, "unreadable"))
             session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
-            unseen.append(ran.node)
         elif ran.out == ours.decode(errors="replace"):
-            session.out(f"{ran.node}: identical")
+            found.append(FileComparison(ran.node, "identical"))
+            lines.append(f"{ran.node}: identical")
         else:
-            different.append(ran.node)
-            lines = differences(ours.decode(errors="replace"), ran.out, ("here", ran.node), context=1)
-            session.out(f"{ran.node}: differs" if brief else "\n".join(lines))
+            diff = "\n".join(differences(ours.decode(errors="replace"), ran.out, ("here", ran.node), context=1))
+            found.append(FileComparison(ran.node, "differs", "" if brief else diff))
+            lines.append(f"{ran.node}: differs" if brief else diff)
+    session.report(FileComparisons(found), "\n".join(lines))
+    different = [each.node for each in found if each.state in ("missing", "differs")]
+    unseen = [each.node for each in found if each.state == "unreadable"]
     verdicts = (("differs", different), ("could not be read", unseen))
     if said := [f"{verdict} on {', '.join(nodes)}" for verdict, nodes in verdicts if nodes]:
         raise CommandError(f"{name} {', and '.join(said)}")
@@ -270,12 +315,24 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     except (BackendError, ClientError) as error:
         session.out(f"the cluster is not running on this node: {error.text}")
         raise CommandError("not connected", rc=error.rc) from None
-    session.out(f"node {state.node}: {state.fsa_state}, membership {state.view}")
-    session.out(f"members: {', '.join(state.members)}")
-    session.out(f"quorum: {'yes' if state.quorate else 'no'} ({state.quorum_basis})")
-    session.out(f"coordinator: {state.dc or 'none'}")
-    for sentence in state.advice:
-        session.out(f"note: {sentence}")
+    lines = [
+        f"node {state.node}: {state.fsa_state}, membership {state.view}",
+        f"members: {', '.join(state.members)}",
+        f"quorum: {'yes' if state.quorate else 'no'} ({state.quorum_basis})",
+        f"coordinator: {state.dc or 'none'}",
+        *(f"note: {sentence}" for sentence in state.advice),
+    ]
+    document = Membership(
+        state.node,
+        state.fsa_state,
+        state.view,
+        state.members,
+        state.quorate,
+        state.quorum_basis,
+        state.dc or None,
+        state.advice,
+    )
+    session.report(document, "\n".join(lines))
 
 
 def rename(session: ShellSession, arguments: list[str]) -> None:

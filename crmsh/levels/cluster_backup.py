@@ -21,6 +21,7 @@ from crmsh.levels.cluster_join import (
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.json_documents import Files
 from host.backups import creation, restoring, running_node_detection
 from host.backups.archive import BackupOrigin
 from host.backups.restore_plan import RestorePlan, is_address, plan_restore
@@ -52,7 +53,8 @@ def backup(session: ShellSession, arguments: list[str]) -> None:
     )
     if is_trial:
         tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
-        session.out("\n".join(str(tops[file.place] / file.name) for file in taken.files))
+        paths = [str(tops[file.place] / file.name) for file in taken.files]
+        session.report(Files(paths), "\n".join(paths))
         return
     creation.write(taken, path, replaces_any=session.force)
     session.info(f"{path} contains the configuration and {len(taken.files)} files, including keys and passwords")

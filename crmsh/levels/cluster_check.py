@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from crmd.client import ClientError
@@ -27,6 +28,12 @@ from manage.cib_backend import BackendError
 from manage.common.suggested_fix import Remedy
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.health_finding import Finding as Line
+
+
+class CheckFindings(Struct, frozen=True):
+    """The results of checking the nodes, their files and the network."""
+
+    findings: list[Line]
 
 
 def check(session: ShellSession, arguments: list[str]) -> None:
@@ -64,7 +71,7 @@ def check(session: ShellSession, arguments: list[str]) -> None:
         lacking = _converted(ca_distribution.compare(config, [member.node for member in told.members]))
         subjects.append(Aspect("all members have the certificate for remote nodes", lacking))
     lines = [line for subject in subjects for line in subject.findings or [Line(WELL, subject.well)]]
-    session.out("\n".join(finding.line(int(time.time())) for finding in lines))
+    session.report(CheckFindings(lines), "\n".join(finding.line(int(time.time())) for finding in lines))
     count = sum(finding.level in (WRONG, RISK) for finding in lines)
     if count:
         raise CommandError("1 problem found" if count == 1 else f"{count} problems found")

@@ -7,8 +7,7 @@ import shlex
 import time
 from typing import TYPE_CHECKING
 
-import msgspec
-
+from crmsh.invocation.json_output import json_text
 from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
@@ -51,11 +50,15 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     forecaster = Forecaster(session.backend.parsed(), gather(session.backend), now)
     if named := [_online(forecaster, word) for word in arguments if word not in _FLAGS]:
         loss = forecaster.predict_node_loss(*dict.fromkeys(named))
-        session.out(_json(loss) if "--json" in arguments else "\n".join(forecast_output.details(loss, now)))
+        session.report(
+            loss, json_text(loss) if "--json" in arguments else "\n".join(forecast_output.details(loss, now))
+        )
         losses = [loss]
     else:
         forecast = forecaster.forecast(pairs=True if "--pairs" in arguments else None)
-        session.out(_json(forecast) if "--json" in arguments else "\n".join(forecast_output.table(forecast)))
+        session.report(
+            forecast, json_text(forecast) if "--json" in arguments else "\n".join(forecast_output.table(forecast))
+        )
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):
         session.warning(
@@ -96,7 +99,3 @@ def _online(forecaster: Forecaster, name: str) -> str:
         )
         raise CommandError(f"drill: '{name}' is not an online cluster node or remote node{near}", rc=exit_codes.NO_SUCH)
     return found
-
-
-def _json(value: object) -> str:
-    return msgspec.json.format(msgspec.json.encode(value)).decode()

@@ -8,10 +8,11 @@ import secrets
 import time
 from contextlib import closing, suppress
 
-import msgspec
+from msgspec import UNSET, UnsetType
 
 from crmd.client import names_server
 from crmsh.invocation.cib_selection import live_backend
+from crmsh.invocation.json_output import json_text
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import FILE_BYTES_MAX
@@ -22,17 +23,24 @@ from manage.common.tool_error import Failure
 from manage.drill import random_drill_output
 from manage.drill.forecast_inputs import Evidence, gather
 from manage.drill.random_drill import SEEDS, Tally, fencing_times, run_simulator
-from manage.drill.random_messages import Played, Request
+from manage.drill.random_messages import Event, Played, Request
 
 OPTIONS = ("--random", "--seed")
 HOURS_MAX = 10_000
+
+
+class RandomDrill(Tally):
+    """The results of a random drill."""
+
+    chains: tuple[tuple[Event, ...], ...] | UnsetType = UNSET
+    """All events of the run, if a single seed was requested."""
 
 
 def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     """Simulate random failures and report the problems found. After Ctrl-C, report those found so far."""
     hours, seed = _parse_arguments(arguments)
     request = _request(session, hours, seed)
-    tally, last, is_whole = Tally(seed), None, False
+    tally, last, is_whole = RandomDrill(seed), None, False
     is_watched = session.err_stream.isatty() and hours > 0
     try:
         with suppress(KeyboardInterrupt), closing(run_simulator(request)) as answers:
@@ -45,11 +53,10 @@ def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     finally:
         if is_watched:
             _show(session, "")
-    if "--json" in arguments:
-        whole = msgspec.to_builtins(tally) | ({"chains": last.chains} if last is not None else {})
-        session.out(msgspec.json.format(msgspec.json.encode(whole)).decode())
-    else:
-        session.out("\n".join(random_drill_output.report(tally, last)))
+    if last is not None:
+        tally.chains = last.chains
+    text = json_text(tally) if "--json" in arguments else "\n".join(random_drill_output.report(tally, last))
+    session.report(tally, text)
     if tally.found:
         raise CommandError(f"the drill found {len(tally.found)} problem{'s' * (len(tally.found) > 1)}")
     if not is_whole:

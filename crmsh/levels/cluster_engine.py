@@ -26,6 +26,7 @@ from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.json_documents import Value
 from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.corosync.messages import GROUP
@@ -60,9 +61,8 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
     reject_on_remote_node("engine")
     directories, status = NodeDirectories.from_environment(), _status()
     if not arguments:
-        session.out(
-            status.engine if status else run_step(lambda: cluster_stack_switch.configuration(directories)).engine
-        )
+        name = status.engine if status else run_step(lambda: cluster_stack_switch.configuration(directories)).engine
+        session.report(Value(name), name)
         return
     wanted = next((each for each in ENGINES if each == arguments[0]), None)
     if wanted is None or (arguments[1:] and (len(arguments) != 3 or arguments[1] != _STEP)):

@@ -26,7 +26,7 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"expected no arguments, or {_RESET} NODE with the full node name")
     target = known_node(session.backend, arguments[1]) if arguments else ""
     found = check_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
-    session.out("\n".join(table(found)))
+    session.report(found, "\n".join(table(found)))
     for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *_unverified(found)):
         session.warning(sentence)
     if target:

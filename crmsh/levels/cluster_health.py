@@ -4,14 +4,26 @@ from __future__ import annotations
 
 import time
 
-import msgspec
+from msgspec import Struct
 
+from crmsh.invocation.json_output import json_text
 from crmsh.levels.command_framework import CommandError, ShellSession
 from host.health.runner import examine
-from manage.status.health_check_results import check_results
-from manage.status.health_finding import WELL, WRONG
+from manage.status.health_check_results import CheckResult, check_results
+from manage.status.health_finding import WELL, WRONG, Finding
+from pengine.explain.availability_types import Service
 
 _QUIET = ("--quiet", "-q")
+
+
+class ClusterHealth(Struct, frozen=True):
+    """The state of the services and the results of the health checks."""
+
+    state: str
+    """The version of the CIB that was checked."""
+    services: list[Service]
+    findings: list[Finding]
+    checks: list[CheckResult]
 
 
 def health(session: ShellSession, arguments: list[str]) -> None:
@@ -22,11 +34,9 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     checks = check_results(found)
     if any(word in _QUIET for word in arguments):
         found = [each for each in found if each.level != WELL]
-    if "--json" in arguments:
-        told = {"state": seen.summary.state, "services": seen.services, "findings": found, "checks": checks}
-        session.out(msgspec.json.format(msgspec.json.encode(told)).decode())
-    else:
-        session.out("\n".join(finding.line(int(time.time())) for finding in found))
+    document = ClusterHealth(seen.summary.state, seen.services, found, checks)
+    lines = (finding.line(int(time.time())) for finding in found)
+    session.report(document, json_text(document) if "--json" in arguments else "\n".join(lines))
     wrong = [each for each in found if each.level == WRONG]
     if count := sum(not each.is_mending for each in wrong):
         raise CommandError(f"{count} problem{'s' if count > 1 else ''} need{'' if count > 1 else 's'} attention")

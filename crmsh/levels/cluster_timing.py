@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 
+from msgspec import Struct
+
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmsh.levels import cluster_on_corosync
@@ -13,10 +15,28 @@ from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
 from host.corosync import local_corosync
 from ipc import exit_codes
-from manage.actions.heartbeat_timing import keepalive_for, measure, missing_ms, propose, set_times, times_of, worst_of
+from manage.actions.heartbeat_timing import (
+    Proposal,
+    keepalive_for,
+    measure,
+    missing_ms,
+    propose,
+    set_times,
+    times_of,
+    worst_of,
+)
 from manage.common.durations import human_duration
 
 DEADTIME_MS_LEAST = 50
+
+
+class Timing(Struct, frozen=True):
+    """The heartbeat timeouts and measurements of the native stack."""
+
+    nodes: dict[str, TimesNow]
+    offline: tuple[str, ...]
+    proposal: Proposal | None
+    """Null until there are enough measurements."""
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
@@ -63,12 +83,11 @@ def _show_measurements(session: ShellSession, client: Client) -> None:
             return
         measure(client, on=True)
         session.info(f"pauses and round-trip times are now measured continuously on {', '.join(idle)}")
-    if len(idle) < len(nodes):
-        session.out(_table(nodes))
+    proposal, left_ms = propose(nodes), missing_ms(nodes)
+    session.report(Timing(nodes, off, None if left_ms else proposal), _table(nodes) if len(idle) < len(nodes) else "")
     for name in off:
         session.warning(f"{name} is offline, so its measurements are not available")
-    proposal = propose(nodes)
-    if left_ms := missing_ms(nodes):
+    if left_ms:
         session.info(
             f"run this command again in {human_duration(-(-left_ms // 60000) * 60)}: a deadtime proposal "
             "requires one hour of measurements"

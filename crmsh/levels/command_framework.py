@@ -25,6 +25,7 @@ from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:
     from crmsh.invocation.json_output import JsonOutput
+    from crmsh.levels import json_documents
     from crmsh.shell import external_programs
     from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from manage.simulation.editable_status import StatusCopy
     from manage.status import queries
 else:
+    json_documents = on_demand("crmsh.levels.json_documents")
     quoting_and_highlighting = on_demand("manage.language.quoting_and_highlighting")
     external_programs = on_demand("crmsh.shell.external_programs")
     queries = on_demand("manage.status.queries")
@@ -154,6 +156,8 @@ class ShellSession(Struct, eq=False):
     line_number: int = 0
     """The current line number in a script, or 0 outside scripts."""
     failed: bool = False
+    exit_code: int = 0
+    """The exit code if no command fails. `query` sets it."""
     by_line: bool = False
     """Whether the current line names its own level, as in `configure delete web`. Such a line commits immediately."""
     is_single: bool = False
@@ -211,27 +215,30 @@ class ShellSession(Struct, eq=False):
 
     # --- output: results go to standard output, messages to standard error
 
-    def report(self, document: Struct, text: str = "") -> None:
-        """Report a command's result: as `document` with --json, otherwise as `text`."""
+    def report(self, document: Struct, text: str = "", *, append: bool = False) -> None:
+        """Report a command's result: as `document` with --json, otherwise as `text`.
+
+        A command that reports one item at a time sets `append`, so that the lists in its documents are joined.
+        """
         if self.json:
-            self.json.add(document)
+            self.json.add(document, append=append)
         else:
             self.out(text)
 
     def out(self, text: str) -> None:
         """Print a command's result, ending with a newline. Long output on a terminal goes through the pager."""
         text = text if text.endswith("\n") or not text else text + "\n"
-        if text.count("\n") >= _LONG_LINES and not self.json and self.out_stream.isatty():
+        if self.json and text:
+            self.json.add_message("info", text.rstrip("\n"), [])
+        elif text.count("\n") >= _LONG_LINES and self.out_stream.isatty():
             self.out_stream.flush()
             if external_programs.page(text, self.preference("pager")):
                 return
         self.out_stream.write(text)
 
-    def out_page(self, text: str) -> None:
-        """Print a help page, reflowed to the terminal width."""
-        if self.out_stream.isatty():
-            text = fitted(text)
-        self.out(text)
+    def out_page(self, text: str, *, reflow: bool = True) -> None:
+        """Print a help page, by default reflowed to the terminal width."""
+        self.report(json_documents.Text(text), fitted(text) if reflow and self.out_stream.isatty() else text)
 
     def print_message(self, level: str, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
         """Print a message with its level. In a script, errors and warnings include the line number."""

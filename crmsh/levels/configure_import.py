@@ -5,17 +5,37 @@ from __future__ import annotations
 import os
 import sys
 
+from msgspec import Struct
+
 from cib.tree.xml import to_line
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.generated_configuration import generated_configuration
 from crmsh.shell.dry_run_backend import effects
 from manage.common.compression import read_file
 from manage.common.text_files import piped
 from manage.configuration.show import changed_objects, text_of
 from manage.importers.apply import apply_proposal, put_files, unmet_requirements
 from manage.importers.format_detection import propose
-from manage.importers.proposal import Proposal, Source, format_preview_notes
+from manage.importers.proposal import Place, Proposal, Source, format_preview_notes
+
+
+class ImportNote(Struct, frozen=True):
+    """A note on how a setting was imported."""
+
+    verdict: str
+    """`same`, `differs`, `no_counterpart`, or `to_do` for a manual step."""
+    place: Place | None
+    text: str
+
+
+class ImportNotes(Struct, frozen=True):
+    """The notes and files of an import."""
+
+    notes: list[ImportNote]
+    paths: list[str]
+    """The files that the import installs on all nodes."""
 
 
 def import_files(session: ShellSession, arguments: list[str]) -> None:
@@ -28,7 +48,12 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
         proposal = propose(sources, session.copy)
         apply_proposal(session.copy, proposal)
         session.print_notices()
-        session.out(_preview(session, proposal))
+        if session.json:
+            notes = [ImportNote(each.verdict.name.lower(), each.place, each.text) for each in proposal.remarks]
+            session.report(generated_configuration(session))
+            session.report(ImportNotes(notes, [str(file.path) for file in proposal.files]))
+        else:
+            session.out(_preview(session, proposal))
         session.out_stream.flush()
         _commit(session, proposal)
     finally:

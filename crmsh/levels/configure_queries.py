@@ -2,27 +2,49 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from cib.document import Document
 from cib.tree.xml import to_line
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Diff, Names, Settings, Text
 from crmsh.shell.external_programs import draw
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.advised_timeouts import apply_advised_timeouts, operation_lines
+from manage.configuration.advised_timeouts import (
+    OperationTimeout,
+    apply_advised_timeouts,
+    operation_timeouts,
+)
 from manage.configuration.graphviz_output import dot_of
-from manage.configuration.predicted_actions import actions_of, capacities_of, explanation_of, plan_of, scores_of
+from manage.configuration.predicted_actions import (
+    actions_of,
+    capacities_of,
+    placement_of,
+    plan_of,
+    prediction_of,
+    scores_of,
+)
 from manage.configuration.properties import PROPERTY_DEFAULTS, property_value
 from manage.text_diff import configuration_differences
+
+
+class OperationTimeouts(Struct, frozen=True):
+    """The effective timeouts, by resource."""
+
+    operations: dict[str, list[OperationTimeout]]
 
 
 def show_changes(session: ShellSession, arguments: list[str]) -> None:
     """Print the pending changes as a diff."""
     before, after = to_line(session.copy.base).encode(), session.copy.text.encode()
-    session.out("\n".join(configuration_differences(before, after, ("committed", "working copy"), context=1)))
+    diff = "\n".join(configuration_differences(before, after, ("committed", "working copy"), context=1))
+    session.report(Diff(diff), diff)
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain where the scheduler would place a resource with the working copy."""
-    session.out("\n".join(explanation_of(session.copy.document, *arguments)))
+    found = placement_of(session.copy.document, *arguments)
+    session.report(found, "\n".join(found.lines))
 
 
 _PTEST_WORDS = ("scores", "utilization", "actions", "nograph")
@@ -36,6 +58,10 @@ def simulate(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"ptest: unknown argument '{unknown}': expected {', '.join(_PTEST_WORDS)}")
     copy = session.copy
     data = copy.document if session.status is None else Document.of(session.status.combined_with(copy.cib))
+    if session.json:
+        scores, utilization = "scores" in arguments, "utilization" in arguments
+        session.report(prediction_of(data, operations="actions" in arguments, scores=scores, utilization=utilization))
+        return
     lines = plan_of(data)
     session.out("\n".join(lines) if lines else "nothing would be done")
     for word, more in (("actions", actions_of), ("scores", scores_of), ("utilization", capacities_of)):
@@ -48,14 +74,16 @@ def get_property(session: ShellSession, arguments: list[str]) -> None:
     as_boolean = arguments[:1] in (["-t"], ["--true"])
     names = arguments[1:] if as_boolean else arguments
     if not names:
-        session.out("\n".join(sorted(PROPERTY_DEFAULTS)))
+        session.report(Names(sorted(PROPERTY_DEFAULTS)), "\n".join(sorted(PROPERTY_DEFAULTS)))
         return
+    values: dict[str, str | None] = {}
     for name in names:
         value = property_value(session.copy, name)
         if value is None:
             raise CommandError(f"there is no property '{name}'{did_you_mean(name, list(PROPERTY_DEFAULTS))}")
         truth = value.lower() in ("true", "yes", "on", "1", "y")
-        session.out(("true" if truth else "false") if as_boolean else value)
+        values[name] = shown = ("true" if truth else "false") if as_boolean else value
+        session.report(Settings(values), shown)
 
 
 def default_timeouts(session: ShellSession, arguments: list[str]) -> None:
@@ -66,8 +94,11 @@ def default_timeouts(session: ShellSession, arguments: list[str]) -> None:
 
 def operations(session: ShellSession, arguments: list[str]) -> None:
     """Print the effective settings of each operation and their source."""
-    for name in arguments or session.copy.names("primitive"):
-        session.out("\n".join(operation_lines(session.copy, name)))
+    found = {name: operation_timeouts(session.copy, name) for name in arguments or session.copy.names("primitive")}
+    lines = [
+        line for name, timeouts in found.items() for line in (f"{name}:", *(f"  {each.line}" for each in timeouts))
+    ]
+    session.report(OperationTimeouts(found), "\n".join(lines))
 
 
 def graph(session: ShellSession, arguments: list[str]) -> None:
@@ -80,4 +111,4 @@ def graph(session: ShellSession, arguments: list[str]) -> None:
     if len(arguments) > 1:
         draw(text, arguments[1], *arguments[2:])
     else:
-        session.out(text)
+        session.report(Text(text), text)

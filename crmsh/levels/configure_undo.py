@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from cib.disk.archived_versions import ArchivedCib
 from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
+from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
 from manage.configuration.archived_versions import checkpoints as checkpoints_of
-from manage.configuration.archived_versions import load_version, read_archived_versions
 
 CHECKPOINTS_SHOWN = 21
 """The number of versions that `checkpoints` compares."""
+
+
+class Checkpoints(Struct, frozen=True):
+    """The earlier configuration versions, newest first."""
+
+    checkpoints: list[Checkpoint]
 
 
 def undo(session: ShellSession, arguments: list[str]) -> None:
@@ -40,12 +48,14 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
             raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
         _load_version(session, versions[int(arguments[0])])
         return
-    for each in checkpoints_of(versions[:CHECKPOINTS_SHOWN]):
+    found, lines = checkpoints_of(versions[:CHECKPOINTS_SHOWN]), []
+    for each in found:
         listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
         written = f", committed {each.written}" if each.written else ""
-        session.out(
+        lines.append(
             f"{each.number:>3}  version {each.version}{written}; the next commit changed: {listed or 'the CIB header'}"
         )
+    session.report(Checkpoints(found), "\n".join(lines))
     session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
 
 

@@ -40,6 +40,8 @@ def console(session: ShellSession, arguments: list[str]) -> None:
     if name in SUBCOMMANDS:
         console_service.run_subcommand(session, name, rest)
         return
+    if session.json:
+        raise CommandError("--json cannot be used to serve a file, because that console runs until it is interrupted")
     path = shadow_path(name.removeprefix(SHADOW)) if name.startswith(SHADOW) else Path(name).expanduser()
     if not path.exists():
         raise CommandError(f"there is no {'shadow CIB' if name.startswith(SHADOW) else 'file or report'} {name}")

@@ -60,6 +60,41 @@ _ID = 8
 _TOKEN_USAGE = "console token [USER [--days N] [--look]] | --revoke ID"
 
 
+class ConsoleAddresses(msgspec.Struct, frozen=True):
+    """The URLs of this node's console. The URLs from `open` log in once."""
+
+    urls: list[str]
+    fingerprint: str
+    """The SHA-256 fingerprint of the certificate."""
+
+
+class NewToken(msgspec.Struct, frozen=True):
+    """An API token that was just created."""
+
+    id: str
+    token: str
+    """The secret. It cannot be shown again."""
+    expires: int
+    """In seconds since the epoch."""
+
+
+class ApiToken(msgspec.Struct, frozen=True):
+    """An API token without its secret. Times are in seconds since the epoch."""
+
+    id: str
+    user: str
+    read_only: bool
+    created: int
+    expires: int
+    expired: bool
+
+
+class ApiTokens(msgspec.Struct, frozen=True):
+    """The API tokens on this node."""
+
+    tokens: list[ApiToken]
+
+
 def token(session: ShellSession, arguments: list[str]) -> None:
     """List, create or revoke API tokens."""
     names, options = _names_and_options(arguments, ("--look",), ("--days", "--revoke"), _TOKEN_USAGE)
@@ -86,8 +121,9 @@ def _create_token(
         raise CommandError(text, (f"to create the user, run 'crm cluster remote password {user}'",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, looks_only)
-    save_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
-    session.out(secret)
+    digest = hashlib.sha256(secret.encode()).hexdigest()
+    save_users(session, with_token(text, digest, made))
+    session.report(NewToken(digest[:_ID], secret, made.ends), secret)
     session.info(
         f"this token is shown only once and expires on {_day(made.ends)}; send it as 'Authorization: Bearer {PREFIX}…'"
     )
@@ -96,12 +132,14 @@ def _create_token(
 
 
 def _show(session: ShellSession, users: RemoteUsers) -> None:
-    now = time.time()
+    now, tokens, lines = time.time(), [], []
     for digest, known in sorted(users.tokens.items(), key=lambda each: (each[1].user, each[1].ends)):
         rights = "read-only" if known.looks_only else "all permissions of the user"
         ended = known.ends <= now or known.user not in users.names()
         when = f"{'expired' if ended else 'expires'} {_day(known.ends)}"
-        session.out(f"{digest[:_ID]}  {known.user}: {rights}, created {_day(known.made)}, {when}")
+        lines.append(f"{digest[:_ID]}  {known.user}: {rights}, created {_day(known.made)}, {when}")
+        tokens.append(ApiToken(digest[:_ID], known.user, known.looks_only, known.made, known.ends, ended))
+    session.report(ApiTokens(tokens), "\n".join(lines))
 
 
 def _find_token(users: RemoteUsers, name: str) -> str:
@@ -199,7 +237,7 @@ def open_(session: ShellSession, arguments: list[str]) -> None:
     """Print a one-time login URL."""
     console = _query_console("open")
     first, *others = (f"{address}/enter/{console.word}" for address in console.addresses)
-    session.out(first)
+    session.report(ConsoleAddresses([first, *others], console.fingerprint), first)
     if others:
         session.info(f"if that host name does not resolve, use {others[0]}")
 
@@ -236,8 +274,8 @@ def check_installed() -> None:
 
 
 def _print_status(session: ShellSession, console: RunningConsole) -> None:
-    session.out("\n".join(console.addresses))
-    session.out(f"SHA-256 fingerprint of the certificate: {console.fingerprint}")
+    lines = [*console.addresses, f"SHA-256 fingerprint of the certificate: {console.fingerprint}"]
+    session.report(ConsoleAddresses(console.addresses, console.fingerprint), "\n".join(lines))
 
 
 def _when_ready() -> RunningConsole:

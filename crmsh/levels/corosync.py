@@ -11,9 +11,12 @@ from contextlib import redirect_stdout, suppress
 from functools import wraps
 from pathlib import Path
 
+from msgspec import Struct
+
 from crmsh.levels import cluster
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, Run, ShellSession, commands
 from crmsh.levels.confirmations import require_live_cib
+from crmsh.levels.json_documents import Diff, Text
 from crmsh.shell import external_programs
 from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_quorumtool
 from crmsh.tools.corosync_emulation import query_stack
@@ -23,6 +26,7 @@ from heartbeat.corosync import config_files
 from host.corosync import local_corosync, node_list
 from host.corosync.config_change_risks import Risk, file_risks
 from host.corosync.config_rollout import Rollout, refuse
+from host.health.link_status import Ring
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
@@ -45,6 +49,20 @@ _NO_QUORUM = 2
 _LOG_BYTES_MAX = 4 << 20
 _FILE_S = 60.0
 _NEXT = "only this node's file was changed: to apply it, run 'crm corosync push', then 'crm corosync reload'"
+
+
+class CorosyncValues(Struct, frozen=True):
+    """All values at a path in the Corosync configuration."""
+
+    values: list[str]
+
+
+class StackStatus(Struct, frozen=True):
+    """The membership and links of the native stack."""
+
+    members: list[str]
+    quorate: bool
+    rings: list[Ring]
 
 
 def _on_corosync(run: Run, without: Run | None = None) -> Run:
@@ -70,7 +88,8 @@ def _get_native(session: ShellSession, arguments: list[str]) -> None:
     Node indexes in those keys are ignored.
     """
     values = corosync_cmapctl.values_of(query_stack()).items()
-    session.out("\n".join(each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]))
+    found = [each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]]
+    session.report(CorosyncValues(found), "\n".join(found))
 
 
 def _status_native(session: ShellSession, arguments: list[str]) -> None:
@@ -79,7 +98,11 @@ def _status_native(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"status: '{kind}': expected ring or quorum, because this cluster does not use Corosync")
     with redirect_stdout(io.StringIO()) as said:
         code = (corosync_cfgtool if kind == "ring" else corosync_quorumtool).main(["-s"])
-    session.out(said.getvalue())
+    if session.json:
+        stack = query_stack()
+        session.report(StackStatus(stack.members, stack.status.quorum.quorate, stack.rings))
+    else:
+        session.out(said.getvalue())
     if code and not (kind == "quorum" and code == _NO_QUORUM):
         raise CommandError(f"{_STATUS[kind][0]} reported a problem")
 
@@ -92,12 +115,14 @@ def _reload_native(session: ShellSession, arguments: list[str]) -> None:
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print this node's corosync.conf."""
-    session.out(readable(local_corosync.read_text()))
+    text = readable(local_corosync.read_text())
+    session.report(Text(text), text)
 
 
 def get(session: ShellSession, arguments: list[str]) -> None:
     """Print all values at a dotted path in corosync.conf."""
-    session.out(readable("\n".join(local_corosync.read_root().all(arguments[0]))))
+    found = [readable(value) for value in local_corosync.read_root().all(arguments[0])]
+    session.report(CorosyncValues(found), "\n".join(found))
 
 
 def set_value(session: ShellSession, arguments: list[str]) -> None:
@@ -183,7 +208,8 @@ def _validate_and_write(session: ShellSession, before: str, after: str, told: st
     if not session.force:
         _refuse_new_risks(session, before, after)
     if session.dry_run:
-        session.out("\n".join(differences(readable(before), readable(after), ("now", "then"), context=1)))
+        text = "\n".join(differences(readable(before), readable(after), ("now", "then"), context=1))
+        session.report(Diff(text), text)
         return
     local_corosync.write_text(after)
     if local_corosync.is_engine():
@@ -240,7 +266,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     if kind == "qnetd":
         command = ["corosync-qnetd-tool", "-lv", "-c", root.get("totem.cluster_name")]
         (ran,) = run_on([root.get("quorum.device.net.host")], command, _FILE_S, by_ssh=True)
-        session.out(ran.out)
+        session.report(Text(ran.out), ran.out)
         if ran.code:
             raise CommandError(
                 f"{ran.node}{'' if ran.reached else ' is unreachable over ssh'}: {command_error_text(ran)}"
@@ -248,7 +274,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         return
     name, *options = _STATUS[kind]
     done = local_corosync.run_tool(name, options)
-    session.out(done.stdout)
+    session.report(Text(done.stdout), done.stdout)
     if done.returncode and not (kind == "quorum" and done.returncode == _NO_QUORUM):
         raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'reported a problem'}")
 
@@ -288,7 +314,8 @@ def log(session: ShellSession, arguments: list[str]) -> None:
             data = file.read(_LOG_BYTES_MAX)
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
-    session.out((data.partition(b"\n")[2] if begin else data).decode(errors="replace"))
+    text = (data.partition(b"\n")[2] if begin else data).decode(errors="replace")
+    session.report(Text(text), text)
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:

@@ -83,9 +83,8 @@ def run_dry(session: ShellSession, run: Callable[[], None], *, cumulative: bool,
         if not cumulative:
             session.backend = backend
             session.restore_copy(copy)
-    lines = trial.lines()
-    if reports:
-        session.out("\n".join(lines))
+    document, text = trial.take_report()
+    session.report(document, text if reports else "")
 
 
 def dry_run_backend_for(session: ShellSession, backend: Backend) -> trials.DryRunBackend:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from getpass import getpass
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
@@ -36,6 +37,19 @@ from stonith.host_mapping import configured_check
 from stonith.messages import DeviceAnswer
 
 
+class FencingSuggestions(Struct, frozen=True):
+    """The fence agents that suit this machine."""
+
+    agents: list[SuitableAgent]
+    nodes_without_device: list[str]
+
+
+class DeviceTests(Struct, frozen=True):
+    """The results of testing new fence devices from this node."""
+
+    answers: list[DeviceAnswer]
+
+
 def set_up(session: ShellSession, arguments: list[str]) -> None:
     """Choose a fence agent, prompt for its parameters, test it, and configure it for nodes without a device."""
     session.drop_copy()
@@ -44,6 +58,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("the configuration has no nodes yet: start the cluster on all of them first")
     found, lacking = suggest_agents(), _without_device(session, nodes)
     if not arguments:
+        session.report(FencingSuggestions(found, lacking))
         if lacking != nodes:
             session.out(f"Nodes without a fencing device: {', '.join(lacking) or 'none'}")
         _print_choices(session, found)
@@ -161,6 +176,7 @@ def _missing(question: MissingParameter) -> str:
 
 def _check_results(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
     """Print the test results. Raise CommandError if a node cannot be fenced, unless forced."""
+    session.report(DeviceTests(answers))
     for answer in answers:
         about = f" for {answer.target}" if answer.target else ""
         session.out(f"{answer.device}{about}: {'' if answer.ok else 'FAILED: '}{answer.text}")

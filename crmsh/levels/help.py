@@ -38,7 +38,7 @@ _GENERATED_PAGES = ("crm-reference", "ha-cf", "options")
 def show_help(session: ShellSession, arguments: list[str]) -> None:
     """Print the help for the arguments. Manual pages are not reflowed, which would break their code blocks."""
     page = help_for(session.path[-1], arguments)
-    (session.out if " ".join(arguments).split()[:1] == ["manual"] else session.out_page)(page)
+    session.out_page(page, reflow=" ".join(arguments).split()[:1] != ["manual"])
 
 
 def help_for(level: Level, arguments: list[str]) -> str:

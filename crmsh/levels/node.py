@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
+
 from cib.configuration import fenceable_nodes, voteless_nodes
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
 from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.json_documents import Names, Value
 from ipc.lazy_import import on_demand
 from manage.actions.cleanup_targets import remove_node_everywhere
 from manage.actions.edit_configuration import ActionError, edit, read_copy
@@ -33,6 +36,24 @@ else:
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
+class ConfiguredNode(Struct, frozen=True):
+    """A node with its permanent attributes. If several sets define a name, the first value is reported."""
+
+    name: str
+    id: str
+    type: str
+    """`member`, `remote` or `ping`."""
+    online: bool
+    attributes: dict[str, str]
+    utilization: dict[str, str]
+
+
+class ConfiguredNodes(Struct, frozen=True):
+    """The configured nodes."""
+
+    nodes: list[ConfiguredNode]
+
+
 def _with_command_errors(run: Run) -> Run:
     """Wrap a command so that an ActionError becomes a CommandError."""
 
@@ -49,17 +70,31 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     """Print nodes and their attributes."""
     copy = read_copy(session.backend)
     nodes = [node_element(copy, name) for name in arguments or copy.all_node_names()]
-    for node in nodes:
-        kind = node.get("type") or "member"
-        online = node_is_online(copy.cib, node.get("uname", ""))
-        session.out(f"{node.get('uname')}({node.get('id')}): {kind}{'' if online else '(offline)'}")
+    described = [_described(copy, node) for node in nodes]
+    if session.json:
+        session.report(ConfiguredNodes(described))
+        return
+    for node, each in zip(nodes, described, strict=True):
+        session.out(f"{each.name}({each.id}): {each.type}{'' if each.online else '(offline)'}")
         for content in children(node):
             pairs = [pair for pair in children(content) if pair.tag == "nvpair"]
             session.out("".join(f"\t{pair.get('name')}={pair.get('value')}\n" for pair in pairs))
 
 
+def _described(copy: WorkingCopy, node: Element) -> ConfiguredNode:
+    name, kind = node.get("uname", ""), node.get("type") or "member"
+    attributes, utilization = (
+        {pair.get("name", ""): pair.get("value", "") for pair in reversed(node.findall(f"{tag}/nvpair[@name]"))}
+        for tag in ("instance_attributes", "utilization")
+    )
+    return ConfiguredNode(name, node.get("id", ""), kind, node_is_online(copy.cib, name), attributes, utilization)
+
+
 def status(session: ShellSession, arguments: list[str]) -> None:
     """Print the CIB's nodes section as XML."""
+    if session.json:
+        show(session, [])
+        return
     copy = read_copy(session.backend)
     for section in children(copy.root):
         if section.tag == "nodes":
@@ -146,7 +181,7 @@ def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
             place = find_attribute(copy, node_element(copy, node), name, lifetime, tag)
             if place is None:
                 raise CommandError(f"node '{node}' has no attribute '{name}'")
-            session.out(f"scope={scope}  name={name} value={place.value}")
+            session.report(Value(place.value), f"scope={scope}  name={name} value={place.value}")
             return
         if verb not in ("set", "delete") or (verb == "set") != (len(arguments) == 4):
             raise CommandError("expected: NODE set NAME VALUE, NODE delete NAME or NODE show NAME")
@@ -254,7 +289,8 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 
 def server(session: ShellSession, arguments: list[str]) -> None:
     """Print the host names of nodes."""
-    session.out("\n".join(arguments or read_copy(session.backend).node_names()))
+    names = arguments or read_copy(session.backend).node_names()
+    session.report(Names(names), "\n".join(names))
 
 
 _VALUE = ("node", "set|delete|show", "", "")

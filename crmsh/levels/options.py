@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from crmsh.invocation.preferences import PREFERENCES, canonical_name, checked, save_preferences
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.json_documents import Settings
 from manage.common.crm_syntax_errors import did_you_mean
 
 _EXAMPLE_VALUES = {"editor": "vi", "pager": "less", "user": "alice", "obscure-pattern": "'passw* | ip'"}
@@ -21,7 +22,8 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     elif arguments[0] != "all":
         name = _named(arguments[0])
         values = {name: values[name]}
-    session.out("\n".join(f"{PREFERENCES[name].key} = {value}" for name, value in sorted(values.items())))
+    shown = Settings({PREFERENCES[name].key: value for name, value in sorted(values.items())})
+    session.report(shown, "\n".join(f"{key} = {value}" for key, value in shown.values.items()))
 
 
 def _named(text: str) -> str:

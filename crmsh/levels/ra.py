@@ -2,25 +2,37 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from crmsh.levels.agent_commands import examine_agent, validate_agent
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.json_documents import Names
 from manage.agents.metadata import agent_types, describe, for_device, providers_of, read_metadata, standards
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.language.agent_names import find_agent
+from manage.language.agent_names import find_agent, full_name
+
+
+class AgentClasses(Struct, frozen=True):
+    """The agent classes."""
+
+    classes: dict[str, list[str]]
+    """The providers of each class. Only `ocf` has providers."""
 
 
 def classes(session: ShellSession, arguments: list[str]) -> None:
     """List the agent classes and the OCF providers."""
-    for name in standards():
-        providers = providers_of("ocf") if name == "ocf" else []
-        session.out(name + (f" / {' '.join(providers)}" if providers else ""))
+    found = {name: providers_of("ocf") if name == "ocf" else [] for name in standards()}
+    lines = [name + (f" / {' '.join(providers)}" if providers else "") for name, providers in found.items()]
+    session.report(AgentClasses(found), "\n".join(lines))
 
 
 def list_agents(session: ShellSession, arguments: list[str]) -> None:
     """List the agents of a class."""
     if arguments[0] not in standards():
         raise CommandError(f"there is no class '{arguments[0]}'{did_you_mean(arguments[0], standards())}")
-    session.out("\n".join(agent_types(arguments[0], arguments[1] if len(arguments) > 1 else "")))
+    names = agent_types(arguments[0], arguments[1] if len(arguments) > 1 else "")
+    session.report(Names(names), "\n".join(names))
 
 
 def info(session: ShellSession, arguments: list[str]) -> None:
@@ -33,12 +45,14 @@ def info(session: ShellSession, arguments: list[str]) -> None:
     if metadata is None:
         known = agent_types(agent.standard, agent.provider)
         raise CommandError(f"there is no agent '{arguments[0]}' on this node{did_you_mean(agent.type, known)}")
-    session.out(describe(for_device(metadata) if agent.standard == "stonith" else metadata))
+    shown = for_device(metadata) if agent.standard == "stonith" else metadata
+    session.report(replace(shown, name=full_name(arguments[0])), describe(shown))
 
 
 def providers(session: ShellSession, arguments: list[str]) -> None:
     """List the OCF providers that supply an agent."""
-    session.out(" ".join(name for name in providers_of("ocf") if arguments[0] in agent_types("ocf", name)))
+    names = [name for name in providers_of("ocf") if arguments[0] in agent_types("ocf", name)]
+    session.report(Names(names), " ".join(names))
 
 
 LEVEL = Level(

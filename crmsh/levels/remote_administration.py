@@ -8,9 +8,12 @@ from collections.abc import Sequence
 from getpass import getpass
 from pathlib import Path
 
+from msgspec import Struct
+
 from cib.access.acls import Subject, acls_apply
 from cib.configuration import cluster_options
 from cib.requests import Request
+from cib.values.scalars import leading_integer
 from crmd.remote_access.credential_files import CA, CA_KEY, DEFAULT_PORT, OWN_CA, SERVER, SESSIONS, USERS
 from crmd.remote_access.users import SALT_BYTES, is_user_name, read_users, with_certificate, with_password, without_user
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
@@ -27,6 +30,23 @@ from manage.common.crm_syntax_errors import did_you_mean
 COPY_TIMEOUT_S = 60.0
 _NO_ROLE = "none"
 _COPY = "run 'crm cluster remote copy' to update the other nodes"
+
+
+class RemoteUser(Struct, frozen=True):
+    """A remote user's authentication methods."""
+
+    name: str
+    has_password: bool
+    certificates: int
+    tokens: int
+
+
+class RemoteAccess(Struct, frozen=True):
+    """The settings for remote administration."""
+
+    port: int | None
+    """Null if the port is closed."""
+    users: list[RemoteUser]
 
 
 def _directory() -> Path:
@@ -231,7 +251,8 @@ def role(session: ShellSession, arguments: list[str]) -> None:
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print the remote administration port, and each user's authentication methods."""
     port = session.read_cib().get("remote-tls-port") or "0"
-    session.out(f"port: {'closed' if port == '0' else port}")
+    found = RemoteAccess(leading_integer(port) or None, [])
+    lines = [f"port: {'closed' if port == '0' else port}"]
     users = read_users(users_text())
     for name in users.names():
         certificates = list(users.certificates.values()).count(name)
@@ -239,7 +260,9 @@ def show(session: ShellSession, arguments: list[str]) -> None:
         ways = ["password"] if name in users.passwords else []
         for count, what in ((certificates, "certificate"), (tokens, "token")):
             ways += [f"{count} {what}{'s' if count > 1 else ''}"] if count else []
-        session.out(f"{name}: {', '.join(ways)}")
+        lines.append(f"{name}: {', '.join(ways)}")
+        found.users.append(RemoteUser(name, name in users.passwords, certificates, tokens))
+    session.report(found, "\n".join(lines))
 
 
 LEVEL = Level(

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import time
 
+from msgspec import Struct
+
 from cib.values.attribute_names import base_name
+from cib.values.scalars import score_or
 from crmd.client import ClientError
 from crmd.messages import Done
 from crmsh.levels.autocommit import FORCE_WORDS, edited
@@ -16,10 +19,25 @@ from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of, set_failcount
 from manage.actions.nodes import node_element
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.failures import failure_lines
+from manage.status.failures import failure_lines, failures_of
 from manage.status.pending_actions import describe_pending
 from manage.status.reader import read_status
 from manage.status.resource_location import primitive_names
+
+
+class FailCountAttribute(Struct, frozen=True):
+    """The node attribute that counts the failures of one operation."""
+
+    node: str
+    name: str
+    count: int
+    """1000000 is INFINITY."""
+
+
+class FailCountAttributes(Struct, frozen=True):
+    """The fail counts of a resource. The list is empty if the resource has not failed."""
+
+    attributes: list[FailCountAttribute]
 
 
 def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None:
@@ -82,7 +100,8 @@ def failures(session: ShellSession, arguments: list[str]) -> None:
     if arguments:
         check_resource(WorkingCopy(data.root), arguments[0])
         wanted = primitive_names(status.resources, arguments[0])
-    session.out("\n".join(failure_lines(status, int(time.time()), wanted)) or "No failed operations.")
+    text = "\n".join(failure_lines(status, int(time.time()), wanted)) or "No failed operations."
+    session.report(failures_of(status, wanted), text)
 
 
 def _is_time(word: str) -> bool:
@@ -126,10 +145,11 @@ def failcount(session: ShellSession, arguments: list[str]) -> None:
         if node:
             node_element(copy, node)
         found = failcounts_of(session.backend.parsed(), resource, node)
-        for where, name, value in found:
-            session.out(f"scope=status name={name} value={value}" + (f" node={where}" if not node else ""))
-        if not found:
-            session.out(f"scope=status name=fail-count-{resource} value=0")
+        lines = [f"scope=status name={name} value={value}{'' if node else f' node={at}'}" for at, name, value in found]
+        session.report(
+            FailCountAttributes([FailCountAttribute(at, name, score_or(value)) for at, name, value in found]),
+            "\n".join(lines) or f"scope=status name=fail-count-{resource} value=0",
+        )
     elif verb == "set" and len(arguments) >= 4:
         check_resource(read_copy(session.backend), resource)
         set_failcount(session.backend, resource, node, arguments[3], arguments[4:])

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from crmsh.levels.autocommit import edit_and_report
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Value
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.resource_parameters import Written, delete_parameter, find_resource, get_parameter, set_parameter
@@ -20,8 +21,7 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
             value = get_parameter(find_resource(read_copy(session.backend), resource), tag, name)
             if value is None:
                 session.info(f"'{name}' is not set directly on '{resource}'")
-            else:
-                session.out(value)
+            session.report(Value(value), value or "")
             return
         if verb not in ("set", "delete") or (verb == "set") != (len(arguments) == 4):
             raise CommandError("expected: RSC set NAME VALUE, RSC delete NAME or RSC show NAME")

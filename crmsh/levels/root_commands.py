@@ -35,6 +35,9 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         if name is None:
             raise CommandError(f"status: unknown argument '{word}'{did_you_mean(word, list(STATUS_OPTIONS))}")
         options.append(STATUS_OPTIONS[name])
+    if session.json:
+        session.report(crm_mon.status_document(options, session.backend))
+        return
     if session.backend.live:
         options.append("--include=unserved")
     session.out_stream.flush()
@@ -66,4 +69,5 @@ def report(session: ShellSession, arguments: list[str]) -> None:
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain a resource's placement, or why it does not run on a given node."""
-    session.out("\n".join(predicted_actions.explanation_of(session.backend.parsed(), *arguments)))
+    found = predicted_actions.placement_of(session.backend.parsed(), *arguments)
+    session.report(found, "\n".join(found.lines))

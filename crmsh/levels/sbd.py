@@ -11,6 +11,8 @@ import re
 from collections.abc import Mapping
 from functools import partial
 
+from msgspec import UNSET, Struct, UnsetType
+
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.confirmations import can_prompt
 from crmsh.shell.completion_sources import source
@@ -26,6 +28,7 @@ from manage.actions.sbd import (
     DEFAULTS,
     POWER_TIMEOUT_S,
     SbdDaemon,
+    Slot,
     longest_wait,
     power_timeout_for,
     query_sbd_daemons,
@@ -58,6 +61,18 @@ _HELP = {
     _DISK: "a shared disk; repeat for each disk",
     _WATCHDOG: "the watchdog that sbd uses, such as /dev/watchdog",
 }
+
+
+class SbdStatus(Struct):
+    """The state and settings of SBD. The command and its arguments select the keys."""
+
+    nodes: list[SbdDaemon] | UnsetType = UNSET
+    timeouts: dict[str, dict[str, int]] | UnsetType = UNSET
+    """The timeouts in each disk's header, in seconds."""
+    slots: dict[str, list[Slot]] | UnsetType = UNSET
+    """The node slots on each disk."""
+    properties: dict[str, str | None] | UnsetType = UNSET
+    """The cluster properties that affect SBD."""
 
 
 def _engine() -> Engine:
@@ -98,16 +113,21 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     """Print the disks that each node watches and their slots, and check that SBD fencing is reliable."""
     nodes = _nodes(session)
     watchers = query_sbd_daemons(nodes)
+    lines = []
     for watcher in watchers:
         watched = f"watches {', '.join(watcher.watched)}" if watcher.watched else "does not watch any disk"
-        session.out(f"{watcher.node}: {watcher.problem or watched}")
+        lines.append(f"{watcher.node}: {watcher.problem or watched}")
+    session.report(SbdStatus(nodes=watchers), "\n".join(lines))
     reader = _reader(nodes)
     disks = list(dict.fromkeys(disk for watcher in watchers for disk in watcher.disks))
     timeouts = read_timeouts(reader, disks)
+    slots, lines = {disk: read_slots(reader, disk) for disk in disks}, []
     for disk in disks:
-        session.out(f"{disk}: {_format_timeouts(timeouts[disk])}")
-        for slot in read_slots(reader, disk):
-            session.out(f"  {slot.node}: {slot.message}{f' from {slot.sender}' if slot.sender else ''}")
+        lines.append(f"{disk}: {_format_timeouts(timeouts[disk])}")
+        lines += [
+            f"  {slot.node}: {slot.message}{f' from {slot.sender}' if slot.sender else ''}" for slot in slots[disk]
+        ]
+    session.report(SbdStatus(timeouts=timeouts, slots=slots), "\n".join(lines))
     if not _report_problems(session, watchers, timeouts):
         raise CommandError("SBD fencing is not reliable: see the errors above")
 
@@ -187,14 +207,20 @@ def _show(session: ShellSession, parts: list[str]) -> None:
     for part in parts or _PARTS:
         if part == "disk_metadata":
             found = read_timeouts(_reader(nodes), dict.fromkeys(disk for w in watchers for disk in w.disks))
-            session.out("\n".join(f"{disk}: {_format_timeouts(timeouts)}" for disk, timeouts in found.items()))
+            session.report(
+                SbdStatus(timeouts=found),
+                "\n".join(f"{disk}: {_format_timeouts(timeouts)}" for disk, timeouts in found.items()),
+            )
         elif part == "sysconfig":
             for watcher in watchers:
                 lines = [f"{watcher.node}: {name}={value}" for name, value in watcher.settings.items()]
-                session.out("\n".join(lines) or f"{watcher.node}: {watcher.problem}")
+                session.report(
+                    SbdStatus(nodes=[watcher]), "\n".join(lines) or f"{watcher.node}: {watcher.problem}", append=True
+                )
         else:
             copy = read_copy(session.backend)
-            session.out("\n".join(f"{name}={property_value(copy, name)}" for name in _PROPERTIES))
+            values = {name: property_value(copy, name) for name in _PROPERTIES}
+            session.report(SbdStatus(properties=values), "\n".join(f"{name}={value}" for name, value in values.items()))
 
 
 # --- commands that make changes

@@ -8,12 +8,13 @@ from cib.tree.xml import parse_cib
 from cib.upgrade.upgrade_steps import Upgrade
 from cib.upgrade.upgrade_steps import upgrade as upgraded
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Value
 
 
 def schema(session: ShellSession, arguments: list[str]) -> None:
     """Show or set the schema."""
     if not arguments:
-        session.out(session.copy.schema)
+        session.report(Value(session.copy.schema), session.copy.schema)
         return
     names = list(schema_names())
     if arguments[0] not in names:

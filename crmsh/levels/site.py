@@ -9,6 +9,7 @@ from crmsh.levels.autocommit import FORCE_WORDS
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.status.model import TicketView
 from manage.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")
@@ -29,14 +30,15 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
     if verb not in _VERBS:
         raise CommandError(f"ticket: unknown action '{verb}': expected {', '.join(_VERBS)}{did_you_mean(verb, _VERBS)}")
     root = session.read_cib()
-    if verb == "show":
-        session.out(f"ticket {name} is {'granted' if _known(root, name).granted else 'revoked'}")
-        return
-    if verb == "time":
-        granted = _known(root, name).last_granted
-        if granted is None:
+    if verb in ("show", "time"):
+        found = _known(root, name)
+        if verb == "show":
+            text = f"ticket {name} is {'granted' if found.granted else 'revoked'}"
+        elif found.last_granted is None:
             raise CommandError(f"ticket '{name}' was never granted to this site")
-        session.out(f"ticket {name} last time granted on {time.ctime(granted)}")
+        else:
+            text = f"ticket {name} last time granted on {time.ctime(found.last_granted)}"
+        session.report(TicketView(name, found.granted, found.standby, found.last_granted), text)
         return
     force = (
         session.force

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from msgspec import Struct
+
 from crmsh.levels import configure
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.json_documents import Text
 from crmsh.levels.wizards import complete_parameters, find_wizard, wizard_errors
 from crmsh.shell.completion_sources import source
 from crmsh.shell.external_programs import edit_file
@@ -19,6 +22,13 @@ from manage.language.parsed_objects import ConfigurationObject
 from manage.language.quoting_and_highlighting import Writer
 from manage.language.xml_conversion import write
 from manage.wizards.definition import names
+
+
+class Templates(Struct, frozen=True):
+    """The wizards and the saved configurations."""
+
+    templates: list[str]
+    configurations: list[str]
 
 
 def _file(session: ShellSession, arguments: list[str]) -> Path:
@@ -75,7 +85,8 @@ def _objects(session: ShellSession, path: Path) -> list[ConfigurationObject]:
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print the objects that a saved configuration generates."""
     writer = Writer(session.style, frozenset(), session.obscured, tuple(session.copy.node_names()))
-    session.out("\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments))))
+    text = "\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments)))
+    session.report(Text(text), text)
 
 
 def apply(session: ShellSession, arguments: list[str]) -> None:
@@ -87,10 +98,11 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
     """List the wizards and the saved configurations."""
-    if arguments:
-        session.out("\n".join(names()))
-        return
-    session.out("\n".join(["Templates:", *names(), "", "Configurations:", *stored_names()]))
+    found = Templates(list(names()), stored_names())
+    lines = (
+        found.templates if arguments else ["Templates:", *found.templates, "", "Configurations:", *found.configurations]
+    )
+    session.report(found, "\n".join(lines))
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:

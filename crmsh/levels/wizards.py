@@ -7,10 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from msgspec import Struct, to_builtins
+
 from cib.tree.xml import to_line
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.generated_configuration import generated_configuration
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
 from manage.common.option_parser import named_values
@@ -20,17 +23,26 @@ from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
-from manage.wizards.descriptions import as_entry, as_value, list_text, page_text
+from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
 
 _LONGEST_DIALOG = 5
 """The maximum number of attempts to answer one prompt."""
+
+
+class WizardReplies(Struct, frozen=True):
+    """The values that `crm script json` otherwise prints one per line, in crmsh's format."""
+
+    replies: list[dict[str, Any]]
 
 
 def list_wizards(session: ShellSession, arguments: list[str]) -> None:
     """List the wizards, with or without their summaries."""
     if arguments not in ([], ["all"], ["names"]):
         raise CommandError(f"list: expected no argument, 'all' or 'names', not '{arguments[0]}'")
-    session.out("\n".join(names()) if arguments == ["names"] else list_text())
+    if session.json:
+        session.report(wizard_list())
+    else:
+        session.out("\n".join(names()) if arguments == ["names"] else list_text())
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
@@ -39,7 +51,11 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     if len(words) == 1 and "=" not in words[0]:  # accept crmsh's `all`; everything is always shown
         words = []
     with wizard_errors(name):
-        session.out(page_text(find_wizard(name), named_values(words)))
+        wizard, given = find_wizard(name), named_values(words)
+        if session.json:
+            session.report(wizard_details(wizard, given))
+        else:
+            session.out(page_text(wizard, given))
 
 
 def find_wizard(name: str) -> Wizard:
@@ -77,9 +93,14 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
     """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
     wizard = find_wizard(arguments[0])
     try:
-        session.out(prepare(session, wizard, named_values(arguments[1:])))
+        text = prepare(session, wizard, named_values(arguments[1:]))
+        if not session.json:
+            session.out(text)
         errors = report_problems(session, since_base=True)
-        session.out(_effects(session))
+        if session.json:
+            session.report(generated_configuration(session))
+        else:
+            session.out(_effects(session))
         if errors:
             raise CommandError("this configuration has errors")
     finally:
@@ -155,10 +176,11 @@ def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool =
 def answer_json(session: ShellSession, arguments: list[str]) -> None:
     """Run a wizard command given as JSON, and print one JSON value per line."""
     try:
-        for value in _values(session, _request(arguments[0])):
-            session.out(json.dumps(value, sort_keys=True))
+        replies = _values(session, _request(arguments[0]))
+        session.report(WizardReplies(replies), "\n".join(json.dumps(value, sort_keys=True) for value in replies))
     except CommandError as error:
-        session.out(json.dumps({"error": "\n".join([error.text, *error.details])}))
+        reply = {"error": "\n".join([error.text, *error.details])}
+        session.report(WizardReplies([reply]), json.dumps(reply))
         raise
 
 
@@ -180,10 +202,10 @@ def _request(text: str) -> list[Any]:
 
 def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     if request[0] == "list":
-        return [as_entry(load(name)) for name in names()]
+        return [to_builtins(each) for each in wizard_list().wizards]
     wizard = find_wizard(request[1])
     if request[0] == "show":
-        return [as_value(wizard)]
+        return [to_builtins(wizard_details(wizard, {}))]
     given = {name: _text(value) for name, value in request[2].items()}
     step = {"shortdesc": "Configure cluster resources"}
     try:

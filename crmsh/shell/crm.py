@@ -69,7 +69,10 @@ _ONE_COMMAND = "--json needs one complete command on the command line, such as '
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the shell. Return 0 on success, 1 if a command failed, or 2 for an invalid command line."""
+    """Run the shell. Return 0 on success, 1 if a command failed, or 2 for an invalid command line.
+
+    `query` has further exit codes.
+    """
     arguments = sys.argv[1:] if argv is None else argv
     own, words = _split(arguments)
     try:
@@ -100,7 +103,7 @@ def main(argv: list[str] | None = None) -> int:
     with redirect_stdout(sys.stderr):
         code = _run_and_clean_up(session, given, words)
     try:
-        sys.stdout.write(session.json.text(ok=code == 0, failed=code != 0))
+        sys.stdout.write(session.json.text(ok=code == session.exit_code))
         sys.stdout.flush()
     except BrokenPipeError:
         return _broken_pipe()
@@ -113,7 +116,7 @@ def _usage_error(error: UsageError, *, as_json: bool) -> int:
     if as_json:
         output = json_output.JsonOutput()
         output.add_message("error", str(error), [])
-        sys.stdout.write(output.text(ok=False, failed=True))
+        sys.stdout.write(output.text(ok=False))
     return 2
 
 
@@ -233,7 +236,7 @@ def _run_start_file(session: ShellSession) -> bool:
             _run_file(session, path, [])
         finally:
             session.json = output
-        session.failed, session.line_number = False, 0
+        session.failed, session.line_number, session.exit_code = False, 0, 0
     return not session.lacks_shadow
 
 
@@ -267,7 +270,7 @@ def _run_words(session: ShellSession, words: list[str]) -> int:
         leave_all(session)
     except Quit:
         pass
-    return 1 if session.failed or not succeeded else 0
+    return 1 if session.failed or not succeeded else session.exit_code
 
 
 def _line_of(session: ShellSession, words: list[str]) -> str:
@@ -310,7 +313,7 @@ def _run_stream(session: ShellSession, text: str) -> int:
         pass
     leave_all(session)
     session.out_stream.flush()
-    return 1 if session.failed else 0
+    return 1 if session.failed else session.exit_code
 
 
 def _chooses_cib(session: ShellSession, line: str) -> bool:

@@ -6,6 +6,8 @@ import copy
 from collections.abc import Sequence
 from typing import cast
 
+from msgspec import Struct
+
 from cib.document import Document
 from cib.requests import Request, Write
 from crmd.client import Client
@@ -15,10 +17,31 @@ from crmd.serving.read_only_requests import only_reads
 from ipc import exit_codes
 from manage.cib_backend import Backend, BackendError, own_name
 from manage.configuration.predicted_actions import format_step, steps_of
+from manage.simulation.json_output import PlannedAction, planned_actions
+from manage.simulation.transition_steps import PlannedStep
 from manage.text_diff import configuration_differences
 
 CONTEXT = 1
 """The number of context lines in the diff."""
+
+
+class PredictedChange(Struct, frozen=True):
+    """The effect that a command would have on the CIB, and the cluster's reaction."""
+
+    changes_cib: bool
+    """Whether the CIB would change. Changes to a node's files are described in `messages`."""
+    diff: str = ""
+    """The changes to the configuration, with secrets masked."""
+    actions: list[PlannedAction] = []
+    """The actions that the change adds to the cluster's plan."""
+    cancelled_actions: list[PlannedAction] = []
+    """The actions that the change removes from the cluster's plan."""
+
+
+class DryRun(Struct, frozen=True):
+    """The result of a command that ran with `--dry-run`."""
+
+    dry_run: PredictedChange
 
 
 def unsupported() -> BackendError:
@@ -41,7 +64,7 @@ class DryRunBackend(Backend):
         self.real = backend
         self._writes: list[Write] = []
         self._before: bytes | None = None
-        """The document before the first write that `lines` has not reported yet."""
+        """The document before the first write that `take_report` has not reported yet."""
         self._after: bytes | None = None
 
     @property
@@ -88,13 +111,16 @@ class DryRunBackend(Backend):
             raise unsupported()
         return None
 
-    def lines(self) -> list[str]:
-        """Describe the changes since the last call, and the cluster's reaction to them."""
+    def take_report(self) -> tuple[DryRun, str]:
+        """Describe the changes since the last call and the cluster's reaction to them, as a document and as text."""
         before, self._before = self._before, None
         if before is None or before == self.read():
-            return ["nothing would change" if self._has_cib() else "nothing was changed"]
-        changes = configuration_differences(before, self.read(), ("now", "then"), CONTEXT)
-        return [*changes, *effects(before, self.read())]
+            text = "nothing would change" if self._has_cib() else "nothing was changed"
+            return DryRun(PredictedChange(changes_cib=False)), text
+        diff = configuration_differences(before, self.read(), ("now", "then"), CONTEXT)
+        added, cancelled = plan_changes(before, self.read())
+        change = PredictedChange(True, "\n".join(diff), planned_actions(added), planned_actions(cancelled))
+        return DryRun(change), "\n".join([*diff, *_effect_lines(added, cancelled)])
 
     def _has_cib(self) -> bool:
         try:
@@ -105,7 +131,15 @@ class DryRunBackend(Backend):
 
 def effects(before: bytes, after: bytes) -> list[str]:
     """Describe the actions that a change adds to or removes from the cluster's plan."""
-    plan, known = steps_of(after), steps_of(before)
-    found = [format_step(step) for step in plan if step not in known]
-    found += [f"no longer: {step.text}" for step in known if step not in plan]
-    return found or ["the cluster would take no action"]
+    return _effect_lines(*plan_changes(before, after))
+
+
+def plan_changes(before: bytes, after: bytes) -> tuple[list[PlannedStep], list[PlannedStep]]:
+    """Return the steps that a change adds to the cluster's plan, and the steps that it removes."""
+    plan, known = dict.fromkeys(steps_of(after)), dict.fromkeys(steps_of(before))
+    return [step for step in plan if step not in known], [step for step in known if step not in plan]
+
+
+def _effect_lines(added: list[PlannedStep], cancelled: list[PlannedStep]) -> list[str]:
+    lines = [*map(format_step, added), *(f"no longer: {step.text}" for step in cancelled)]
+    return lines or ["the cluster would take no action"]

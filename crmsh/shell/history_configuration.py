@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.command_framework import ShellSession
+from crmsh.levels.json_documents import Diff, Text
 from crmsh.shell.external_programs import draw
 from crmsh.shell.history_sessions import history_of
-from crmsh.tools.crm_mon import status_text
+from crmsh.tools.crm_mon import status_document, status_text
+from manage.configuration.as_json import exported
 from manage.configuration.graphviz_output import dot_of
+from manage.configuration.show import select
 from manage.configuration.working_copy import WorkingCopy
 from manage.history.log_locations import LIVE
 from manage.history.scheduler_replay import SchedulerReplay, read_input
@@ -31,7 +34,16 @@ def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Show the configuration or status before a transition."""
-    session.out(_texts(session, arguments[:1] or [""], "status" in arguments[1:])[0])
+    word, status = arguments[0] if arguments else "", "status" in arguments[1:]
+    if not session.json:
+        session.out(_texts(session, [word], status)[0])
+        return
+    backend = session.backend if word == LIVE else file_backend(str(history_of(session).find_input(word).path))
+    if status:
+        session.report(status_document([], backend))
+    else:
+        elements = select(WorkingCopy.from_bytes(backend.read()), [])
+        session.report(exported(elements, session.obscured))
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
@@ -47,7 +59,7 @@ def wdiff(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _print_difference(session: ShellSession, text: str) -> None:
-    session.out(text)
+    session.report(Diff(text), text)
     if not text:
         session.info("there is no difference")
 
@@ -63,4 +75,4 @@ def graph(session: ShellSession, arguments: list[str]) -> None:
     if words:
         draw(text, words[0], words[1] if len(words) > 1 else "")
     else:
-        session.out(text)
+        session.report(Text(text), text)

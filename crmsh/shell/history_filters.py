@@ -5,8 +5,11 @@ from __future__ import annotations
 import re
 import time
 
+from msgspec import Struct
+
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Names, Value
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
 from ipc.text.integer_parsing import is_number
 from manage.history.history_session import HistoryBrowser
@@ -15,10 +18,32 @@ from manage.history.time_formats import parse_time
 from pengine.local_timezone import process_zone
 
 
+class NodeHistory(Struct, frozen=True):
+    """The history files of one node."""
+
+    name: str
+    log: str | None
+    """The path of the log."""
+    inputs: list[str]
+    """The names of the scheduler inputs in the time range."""
+
+
+class HistoryOverview(Struct, frozen=True):
+    """The history source and its filters. Times are in seconds since the epoch, or null if no limit was set."""
+
+    source: str
+    since: float | None
+    until: float | None
+    excluded: tuple[str, ...]
+    """The patterns of the hidden log lines."""
+    nodes: list[NodeHistory]
+
+
 def source(session: ShellSession, arguments: list[str]) -> None:
     """Select the history source, or print the current one."""
     if not arguments:
-        session.out(history_of(session).source.name)
+        name = history_of(session).source.name
+        session.report(Value(name), name)
         return
     chosen = open_source(arguments[0])
     session.history = HistoryBrowser(chosen)
@@ -62,7 +87,7 @@ def exclude(session: ShellSession, arguments: list[str]) -> None:
     """Add, show or clear the patterns of log lines to hide."""
     history = history_of(session)
     if not arguments or arguments == ["show"]:
-        session.out("\n".join(history.excluded))
+        session.report(Names(list(history.excluded)), "\n".join(history.excluded))
         return
     if arguments == ["clear"]:
         history.excluded = ()
@@ -80,15 +105,20 @@ def _expression(text: str) -> re.Pattern[str]:
 def info(session: ShellSession, arguments: list[str]) -> None:
     """Print the source, the filters, and each node's transitions and log file."""
     history = history_of(session)
-    session.out(f"Source: {'the files of this node' if history.source.live else history.source.name}")
-    session.out(f"Time frame: {history.frame_text}")
-    inputs = history.inputs()
+    lines = [
+        f"Source: {'the files of this node' if history.source.live else history.source.name}",
+        f"Time frame: {history.frame_text}",
+    ]
+    inputs, nodes = history.inputs(), []
     for node in history.chosen:
         own = [kept.name for kept in inputs if kept.node == node.name]
         count = f"{len(own)} transitions, {own[0]} to {own[-1]}" if own else "no transitions"
-        session.out(f"Node {node.name}: {count}; log: {node.log or 'none'}")
+        nodes.append(NodeHistory(node.name, str(node.log) if node.log else None, own))
+        lines.append(f"Node {node.name}: {count}; log: {node.log or 'none'}")
     if history.excluded:
-        session.out(f"Excluded: {', '.join(history.excluded)}")
+        lines.append(f"Excluded: {', '.join(history.excluded)}")
+    overview = HistoryOverview(history.source.name, history.since, history.until, history.excluded, nodes)
+    session.report(overview, "\n".join(lines))
     if history.source.live:
         session.info("to include the other nodes, run 'crm report DEST', then 'crm history source DEST'")
 
@@ -96,7 +126,8 @@ def info(session: ShellSession, arguments: list[str]) -> None:
 def saved_session(session: ShellSession, arguments: list[str]) -> None:
     """Save, load, delete or list named history sessions."""
     if not arguments:
-        session.out("\n".join(saved_names()))
+        names = saved_names()
+        session.report(Names(names), "\n".join(names))
         return
     if arguments[0] not in ("save", "load", "delete") or len(arguments) != 2:
         raise CommandError("expected: session save NAME, session load NAME or session delete NAME")

@@ -10,9 +10,12 @@ from contextlib import suppress
 from datetime import datetime
 
 import msgspec
+from msgspec import Struct
 
 from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
+from crmd.incidents.records import Incident
+from crmsh.invocation.json_output import json_text
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
 from manage.actions.run_on_nodes import known_nodes
@@ -30,7 +33,33 @@ CAUSES_MAX = 3
 """The maximum number of causes listed per service in text output."""
 
 
-class _IncidentQuery(msgspec.Struct, frozen=True):
+class DescribedIncident(Incident, omit_defaults=False):
+    """A cause with the events and outages that followed from it. The first step is the cause."""
+
+    text: str = ""
+
+
+class _Period(Struct, frozen=True):
+    since: int
+    """The start of the period, in milliseconds since the epoch."""
+    until: int
+    missing: dict[str, str]
+    """For each node whose records could not be read, the reason."""
+
+
+class IncidentReport(_Period, frozen=True):
+    """The incidents of a period. Times are in milliseconds since the epoch."""
+
+    incidents: list[DescribedIncident]
+
+
+class AvailabilityReport(_Period, frozen=True):
+    """The availability of services in a period."""
+
+    services: list[account.Availability]
+
+
+class _IncidentQuery(Struct, frozen=True):
     told: account.Incidents
     form: str
     """`--json`, `--csv`, or empty."""
@@ -46,9 +75,11 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
     found = [each for each in told.incidents if asked.is_all or not meant.isdisjoint(each.services)]
     if asked.form == "--json":
         stories = [
-            {**msgspec.structs.asdict(each), "text": account.describe_incident(each, told.until)} for each in found
+            DescribedIncident(**msgspec.structs.asdict(each), text=account.describe_incident(each, told.until))
+            for each in found
         ]
-        _json(session, told, incidents=stories)
+        document = IncidentReport(told.since, told.until, told.missing, stories)
+        session.report(document, json_text(document))
     elif asked.form == "--csv":
         rows = [
             (_iso(each.began), _iso(each.ended), each.cause, int(each.is_planned), *outage)
@@ -70,7 +101,8 @@ def availability(session: ShellSession, arguments: list[str]) -> None:
     told, meant = asked.told, set(asked.services)
     found = [each for each in account.availability(told, asked.services) if asked.is_all or each.service in meant]
     if asked.form == "--json":
-        _json(session, told, services=found)
+        document = AvailabilityReport(told.since, told.until, told.missing, found)
+        session.report(document, json_text(document))
     elif asked.form == "--csv":
         frame = _iso(told.since), _iso(told.until)
         rows = [(*msgspec.structs.astuple(each)[:-1], "; ".join(_causes(each)), *frame) for each in found]
@@ -101,7 +133,7 @@ def _causes(one: account.Availability) -> list[str]:
 
 def _run_query(session: ShellSession, arguments: list[str]) -> _IncidentQuery:
     history, now = history_of(session), time.time()
-    source, form, names = history.source, "", []
+    source, form, names = history.source, "--json" if session.json else "", []
     since = history.since if history.since is not None else now - DEFAULT_PERIOD_S if source.live else 0
     words = iter(arguments)
     for word in words:
@@ -111,6 +143,8 @@ def _run_query(session: ShellSession, arguments: list[str]) -> _IncidentQuery:
                 since = parse_time(value or next(words, ""), int(now), process_zone())
             except ValueFormatError as error:
                 raise CommandError(f"--since: {error}") from None
+        elif word == "--csv" and session.json:
+            raise CommandError("--csv cannot be combined with 'crm --json': choose one format")
         elif word in ("--json", "--csv"):
             form = word
         elif word.startswith("-"):
@@ -141,11 +175,6 @@ def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
                 found = read_status_with_services(read()).services
                 return {name: s.name for s in found for name in (*s.resources, *(part.name for part in s.parts))}
     return {}
-
-
-def _json(session: ShellSession, told: account.Incidents, **rest: object) -> None:
-    whole = {"since": told.since, "until": told.until, "missing": told.missing, **rest}
-    session.out(msgspec.json.format(msgspec.json.encode(whole)).decode())
 
 
 def _csv(session: ShellSession, head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable
 
+from msgspec import Struct
+
 from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
@@ -18,10 +20,16 @@ from manage.history.history_session import HistoryBrowser
 from manage.history.log_entry import LogEntry
 from manage.history.log_filters import about_nodes, about_resources, is_event, is_notable
 from manage.history.scheduler_replay import read_input
-from manage.status.failures import failure_lines
+from manage.status.failures import failure_lines, failures_of
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
 from manage.status.resource_location import primitive_names
+
+
+class Log(Struct, frozen=True):
+    """Log entries, oldest first. Times are in seconds since the epoch."""
+
+    entries: list[LogEntry]
 
 
 def show_entries(
@@ -32,9 +40,10 @@ def show_entries(
     shown = False
     for entry in history.entries() if entries is None else entries:
         if wanted(entry):
-            session.out(entry.line)
+            session.report(Log([entry]), entry.line, append=True)
             shown = True
     if not shown:
+        session.report(Log([]))
         session.info(f"no log entries in the time frame ({history.frame_text}); use 'limit' to change it")
 
 
@@ -66,8 +75,10 @@ def resource(session: ShellSession, arguments: list[str]) -> None:
     names = frozenset(each for name in arguments for each in primitive_names(status.resources if status else [], name))
     members = sorted(names - set(map(base_name, arguments)))
     show_entries(session, about_resources([*_with_members(history, arguments), *members]))
-    if status is not None and history.until is None and (lines := failure_lines(status, int(time.time()), names)):
-        session.out("\n".join(("Current failures on all nodes:", *lines)))
+    if status is not None and history.until is None:
+        lines = failure_lines(status, int(time.time()), names)
+        text = "\n".join(("Current failures on all nodes:", *lines)) if lines else ""
+        session.report(failures_of(status, names), text)
 
 
 def _current_status(session: ShellSession) -> ClusterStatus | None:

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec import UNSET, Struct, UnsetType
+
+from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
+from crmsh.levels.json_documents import Names, Text
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_sessions import history_of
+from crmsh.tools.crm_mon import status_document
 from ipc.text.integer_parsing import is_number
 from manage.cib_backend import BackendError
 from manage.common.tool_error import Failure
@@ -18,10 +23,54 @@ from manage.history.scheduler_inputs import SavedInput
 from manage.history.scheduler_replay import SchedulerReplay
 from manage.history.time_formats import show_time
 from manage.history.transitions import PastTransition
+from manage.simulation.json_output import Prediction
+from manage.status.json_html_output import Status
 from pengine.local_timezone import process_zone
 
 PLANS_SHOWN = 8
 """The number of actions shown in a transition's one-line summary."""
+
+
+class Transition(Struct):
+    """A past transition. Times are in seconds since the epoch."""
+
+    node: str
+    """The DC at the time."""
+    number: int
+    path: str
+    """The saved scheduler input."""
+    at: int
+    ended: float | None = None
+    outcome: str | None = None
+    """`complete`, `incomplete` or `aborted`. Null if the log does not contain the outcome."""
+    failures: list[str] = []
+    """Descriptions of the actions that failed."""
+    plan: Prediction | UnsetType = UNSET
+    """Omitted by `peinputs`, and if the input is unreadable."""
+    status: Status | UnsetType = UNSET
+    """The status before the transition, with `transition N v`."""
+
+
+class Transitions(Struct, frozen=True):
+    """Past transitions, oldest first."""
+
+    transitions: list[Transition]
+
+
+def _document(each: PastTransition) -> Transition:
+    found = Transition(each.kept.node, each.kept.number, str(each.kept.path), each.kept.at)
+    if each.run is not None:
+        found.ended, found.outcome, found.failures = each.run.over, each.run.outcome or None, each.run.orders.failures
+    return found
+
+
+def _document_with_plan(session: ShellSession, each: PastTransition) -> Transition:
+    found = _document(each)
+    try:
+        found.plan = SchedulerReplay(each.kept).prediction()
+    except Failure as error:
+        session.warning(error.text)
+    return found
 
 
 def peinputs(session: ShellSession, arguments: list[str]) -> None:
@@ -30,7 +79,9 @@ def peinputs(session: ShellSession, arguments: list[str]) -> None:
     history = history_of(session)
     ranges = [_range(word) for word in arguments if word != "v"]
     chosen = [kept for kept in history.inputs() if not ranges or any(a <= kept.number <= b for a, b in ranges)]
-    if not verbose:
+    if session.json:
+        session.report(Transitions([_document(each) for each in history.transitions(chosen)]))
+    elif not verbose:
         session.out("\n".join(str(kept.path) for kept in chosen))
     else:
         zone = process_zone()
@@ -51,8 +102,11 @@ def transitions(session: ShellSession, arguments: list[str]) -> None:
     """Print one line per transition with its number, time, duration, result and planned actions."""
     history = history_of(session)
     inputs = history.inputs()
-    for each in history.transitions(inputs):
-        session.out(_line(each, len({kept.node for kept in inputs}) > 1))
+    if session.json:
+        session.report(Transitions([_document_with_plan(session, each) for each in history.transitions(inputs)]))
+    else:
+        for each in history.transitions(inputs):
+            session.out(_line(each, len({kept.node for kept in inputs}) > 1))
     if not inputs:
         session.info(history.no_transitions)
 
@@ -79,6 +133,13 @@ def transition(session: ShellSession, arguments: list[str]) -> None:
     kept = history.find_input(words[0] if words else "")
     each = history.transitions([kept])[0]
     decision = SchedulerReplay(kept)
+    if session.json:
+        found = _document(each)
+        found.plan = decision.prediction(scores="scores" in arguments)
+        if "v" in arguments:
+            found.status = status_document([], file_backend(str(kept.path)))
+        session.report(found)
+        return
     session.out(f"Transition {kept.number} of {kept.node}, {show_time(kept.at, process_zone())}: {each.label}")
     session.out("\n".join(f"  {line}" for line in decision.planned_actions()) or "  nothing but monitors and clean-up")
     for failure in each.run.orders.failures if each.run is not None else ():
@@ -91,9 +152,11 @@ def _part(session: ShellSession, part: str, arguments: list[str]) -> None:
     history = history_of(session)
     kept = history.find_input(arguments[0] if arguments else "")
     if part == "showdot":
-        session.out(SchedulerReplay(kept).graph())
+        graph = SchedulerReplay(kept).graph()
+        session.report(Text(graph), graph)
     elif part == "tags":
-        session.out(" ".join(tags_of(_entries_of(history, kept))))
+        tags = list(tags_of(_entries_of(history, kept)))
+        session.report(Names(tags), " ".join(tags))
     else:
         show_entries(session, lambda entry: in_detail(history, entry), _entries_of(history, kept))
 
@@ -121,4 +184,5 @@ def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain a resource's placement in a past transition."""
     kept = history_of(session).find_input(arguments[0])
     decision = SchedulerReplay(kept, complete=True)
-    session.out("\n".join(decision.explain(arguments[1], arguments[2] if len(arguments) > 2 else "")))
+    found = decision.explain(arguments[1], arguments[2] if len(arguments) > 2 else "")
+    session.report(found, "\n".join(found.lines))

@@ -15,6 +15,7 @@ from typing import BinaryIO, Literal
 
 from cib.configuration import remote_nodes
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Files
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
 from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
@@ -45,6 +46,8 @@ def report(session: ShellSession, arguments: list[str]) -> None:
         request = read_collection(collector, arguments[1:]) if collector else read_request(arguments)
     except UsageError as error:
         raise CommandError(f"report: {error}", ("'crm report --help' lists the options",), exit_codes.USAGE) from None
+    if session.json and (collector or request.stream):
+        raise CommandError("report: --json cannot be used when the archive is written to standard output")
     if collector:
         packed = io.BytesIO()
         problems = _stream(session.backend, request, packed)
@@ -58,7 +61,7 @@ def report(session: ShellSession, arguments: list[str]) -> None:
         session.warning(problem)
     if request.for_crmsh and not request.analysis:
         return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
-    session.out(str(made))
+    session.report(Files([str(made)]), str(made))
     session.info(f"run 'crm history source {made}' to examine the report; its file {ANALYSIS} summarises the findings")
 
 

@@ -17,7 +17,7 @@ from ipc import exit_codes
 from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.option_parser import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError
+from manage.common.option_parser import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError, parse
 from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.status.controller_status import ControllerStatus, query_controller_status
@@ -117,6 +117,19 @@ def status_text(backend: Backend) -> str:
     if code:
         raise Failure(code, err.getvalue().strip() or "the status could not be shown")
     return out.getvalue()
+
+
+def status_document(arguments: list[str], backend: Backend) -> json_html_output.Status:
+    """Return the status that these options select. Raises Failure or CibError."""
+    try:
+        given = parse(TOOL.options, [word for word in arguments if word != "--output-as=json"])
+        if any(map(given.has, ("simple", "as-xml", "as-html", "html-cgi", "daemonize", "xml-file", *TOOL.refused))):
+            raise UsageError("an argument selects another input or output")
+        options, live = _sections(given, "json"), query_controller_status(backend)
+        status = _selected_status(given, backend.parsed(), options, live, with_services=True)
+    except UsageError as error:
+        raise Failure(exit_codes.USAGE, f"cannot show the status as JSON: {error}") from None
+    return json_html_output.status_document(status, options)
 
 
 def run(arguments: list[str], backend: Backend, out: TextIO, err: TextIO, *, colours: bool) -> int:
@@ -231,12 +244,10 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
             raise UsageError(f"Unknown section {name}{did_you_mean(name, (*ALWAYS_KNOWN, *GROUPS))}")
 
 
-def _rendered(
-    call: ToolCall, data: Document | bytes, options: ShowOptions, live: ControllerStatus | None, colours: bool
-) -> str:
-    """Render the status in the requested format. For standard XML, fill in `call.root` and return ""."""
-    given = call.given
-    with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
+def _selected_status(
+    given: Parsed, data: Document | bytes, options: ShowOptions, live: ControllerStatus | None, *, with_services: bool
+) -> ClusterStatus:
+    """Compute the status, and restrict `options` to the requested nodes and resources."""
     status = service_status.read_status_with_services(data) if with_services else read_status(data)
     if live is None:
         # For a file, omit the advice so that the output matches Pacemaker's.
@@ -248,6 +259,16 @@ def _rendered(
     if given.has("resource"):
         options.only_resources = resources_named(status, given.get("resource"))
         options.parts = parts_of(status, options.only_resources)
+    return status
+
+
+def _rendered(
+    call: ToolCall, data: Document | bytes, options: ShowOptions, live: ControllerStatus | None, colours: bool
+) -> str:
+    """Render the status in the requested format. For standard XML, fill in `call.root` and return ""."""
+    given = call.given
+    with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
+    status = _selected_status(given, data, options, live, with_services=bool(with_services))
     if given.has("simple"):
         if given.has("node"):
             raise UsageError("--simple-status covers the whole cluster and cannot be combined with --node")

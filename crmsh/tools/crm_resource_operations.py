@@ -5,7 +5,10 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 
+from msgspec import Struct
+
 from cib.document import Document
+from cib.values.scalars import leading_integer
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.cib_backend import Backend
@@ -19,6 +22,28 @@ from pengine.status.operation_history_order import active_range, sort_entries
 from pengine.unpack import unpack
 
 _PENDING = 193
+
+
+class RecordedOperation(Struct, frozen=True):
+    """An operation in a resource's history."""
+
+    resource: str
+    node: str
+    task: str
+    interval_ms: int
+    call: int
+    rc: int | None
+    """The agent's exit code."""
+    status: str
+    last_change: int | None
+    """When the result last changed, in seconds since the epoch."""
+    exec_ms: int | None
+
+
+class OperationHistory(Struct, frozen=True):
+    """The operations of active resources since their last start."""
+
+    operations: list[RecordedOperation]
 
 
 def _recorded(
@@ -58,6 +83,26 @@ def _times(data: Document | bytes) -> dict[tuple[str, str], str]:
 def _status_label(entry: HistoryEntry) -> str:
     status = status_text(entry.status or 0)
     return {"complete": "Done", "pending": "Pending"}.get(status, status)
+
+
+def operation_history(data: Document | bytes, resource: str = "", node: str = "") -> OperationHistory:
+    """Return the recorded operations as a JSON document."""
+    times = _times(data)
+    operations = [
+        RecordedOperation(
+            name,
+            where,
+            entry.task,
+            entry.interval_ms,
+            entry.call_id,
+            entry.rc,
+            status_text(entry.status or 0),
+            entry.last_change,
+            leading_integer(times.get((where, entry.id))),
+        )
+        for where, name, _, _, entry in _recorded(data, resource, node, everything=False)
+    ]
+    return OperationHistory(operations)
 
 
 def operation_lines(

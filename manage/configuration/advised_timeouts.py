@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from cib.tree.xml import Element, children
 from manage.agents.metadata import read_metadata
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
@@ -9,6 +11,25 @@ from manage.configuration.working_copy import WorkingCopy
 
 BUILT_IN_TIMEOUT = "20s"
 """The timeout that applies if none is configured. Source: Pacemaker Explained, "Operation properties"."""
+
+
+class OperationTimeout(Struct, frozen=True):
+    """The effective timeout of an operation. Times are written as in the configuration, such as `20s`."""
+
+    task: str
+    interval: str
+    timeout: str
+    origin: str
+    """`configured`, `op_defaults` or `built in`."""
+    advised: str | None
+    """The timeout that the agent recommends."""
+
+    @property
+    def line(self) -> str:
+        """The timeout as a line of text."""
+        every = f" every {self.interval}" if self.interval.strip("0smhu") else ""
+        advice = f"; the agent advises {self.advised}" if self.advised not in (None, self.timeout) else ""
+        return f"{self.task}{every}: timeout {self.timeout} ({self.origin}){advice}"
 
 
 def _primitive(copy: WorkingCopy, name: str) -> Element:
@@ -30,7 +51,7 @@ def _advised_timeouts(element: Element) -> dict[str, str] | None:
     return advised
 
 
-def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
+def operation_timeouts(copy: WorkingCopy, name: str) -> list[OperationTimeout]:
     """List a primitive's operations with their effective timeout, its origin and the agent's recommendation.
 
     Raises LanguageError if `name` is not a primitive.
@@ -41,15 +62,13 @@ def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
     own = [op for part in children(element) if part.tag == "operations" for op in children(part) if op.tag == "op"]
     present = [(op.get("name", ""), op.get("interval", "0"), op.get("timeout", "")) for op in own]
     present += [(task, "0", "") for task in ("start", "stop") if task not in {each[0] for each in present}]
-    lines = [f"{name}:"]
+    found = []
     for task, interval, timeout in present:
         value, origin = (timeout, "configured") if timeout else (general, "op_defaults")
         if not value:
             value, origin = BUILT_IN_TIMEOUT, "built in"
-        every = f" every {interval}" if interval.strip("0smhu") else ""
-        advice = f"; the agent advises {advised[task]}" if advised.get(task, value) != value else ""
-        lines.append(f"  {task}{every}: timeout {value} ({origin}){advice}")
-    return lines
+        found.append(OperationTimeout(task, interval, value, origin, advised.get(task)))
+    return found
 
 
 def general_timeout(copy: WorkingCopy) -> str:

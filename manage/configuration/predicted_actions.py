@@ -7,13 +7,13 @@ import time
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
 from manage.simulation.inactive_resources import InactiveReason, explain_inactive
-from manage.simulation.placement_explanation import explain
+from manage.simulation.json_output import PlannedOperation, Prediction, prediction
+from manage.simulation.placement_explanation import ExplainedPlacement, explain_placement
 from manage.simulation.text_output import TextWriter
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import TransitionSummary, summarize
 from pengine.explain import resource_placement as engine
 from pengine.explain.explanation_types import PartView
-from pengine.graph import Action
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
@@ -61,13 +61,30 @@ def capacities_of(data: Document | bytes) -> list[str]:
 
 def actions_of(data: Document | bytes) -> list[str]:
     """Describe every action of the transition in graph order, including monitors but not pseudo-actions."""
-    actions = [action for synapse in _outcome_of(data).graph.synapses for action in synapse.actions]
-    return [_action_text(action) for action in actions if action.kind != "pseudo_event"]
+    return [
+        " ".join(filter(None, (each.task, each.resource, each.node and f"on {each.node}")))
+        for each in _operations(_outcome_of(data))
+    ]
 
 
-def _action_text(action: Action) -> str:
-    subject = [action.resource.id] if action.resource is not None else []
-    return " ".join([action.task, *subject, *(["on", action.node_name] if action.node_name else [])])
+def _operations(outcome: Outcome) -> list[PlannedOperation]:
+    return [
+        PlannedOperation(action.task, action.resource.id if action.resource is not None else None, action.node_name)
+        for synapse in outcome.graph.synapses
+        for action in synapse.actions
+        if action.kind != "pseudo_event"
+    ]
+
+
+def prediction_of(
+    data: Document | bytes, *, operations: bool = False, scores: bool = False, utilization: bool = False
+) -> Prediction:
+    """Return the planned actions and the selected details as a JSON document."""
+    outcome = _outcome_of(data)
+    found = prediction(outcome.cluster, _steps(outcome), scores=scores, utilization=utilization)
+    if operations:
+        found.operations = _operations(outcome)
+    return found
 
 
 def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[PlannedStep]:
@@ -75,9 +92,14 @@ def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[Pl
     return [step for step in plan if step.interrupts and step not in before]
 
 
-def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
+def placement_of(data: Document | bytes, resource: str, node: str = "") -> ExplainedPlacement:
     """Explain a resource's placement, optionally for one node. Raises Failure for an unknown name."""
-    return explain(_outcome_of(data, complete=True).cluster, resource, node)
+    return explain_placement(_outcome_of(data, complete=True).cluster, resource, node)
+
+
+def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
+    """Return the sentences of `placement_of`."""
+    return placement_of(data, resource, node).lines
 
 
 def inactive_reasons_of(data: Document | bytes, resources: list[str]) -> dict[str, InactiveReason]:

@@ -9,7 +9,8 @@ from manage.common.tool_error import Failure
 from manage.history.scheduler_inputs import SavedInput
 from manage.history.transition_summary import listed
 from manage.simulation.input_cib import read_document
-from manage.simulation.placement_explanation import explain
+from manage.simulation.json_output import Prediction, prediction
+from manage.simulation.placement_explanation import ExplainedPlacement, explain_placement
 from manage.simulation.text_output import TextWriter
 from manage.simulation.transition_steps import planned_steps
 from manage.simulation.transition_summary import TransitionSummary, summarize
@@ -60,6 +61,10 @@ class SchedulerReplay:
             found.insert(0, f"{name} was active on {listed(nodes)} at the same time: {plan}")
         return found
 
+    def prediction(self, *, scores: bool = False) -> Prediction:
+        """Return the planned actions as a JSON document."""
+        return prediction(self._cluster, planned_steps(self.summary), scores=scores, utilization=False)
+
     def text(self, *, details: bool, scores: bool) -> str:
         """Return crm_simulate's output: the status and transition summary if `details`, and the scores if `scores`."""
         writer = TextWriter(quiet=False)
@@ -70,9 +75,9 @@ class SchedulerReplay:
             writer.scores(self._cluster, scores=True, utilization=False)
         return writer.text()
 
-    def explain(self, resource: str, node: str) -> list[str]:
+    def explain(self, resource: str, node: str) -> ExplainedPlacement:
         """Explain the placement of a resource. Raises Failure if the resource or node did not exist."""
-        return explain(self._cluster, resource, node)
+        return explain_placement(self._cluster, resource, node)
 
     def graph(self) -> str:
         """Return the transition graph in Graphviz format."""

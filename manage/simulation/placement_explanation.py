@@ -5,6 +5,7 @@ The first line gives the answer, followed by any advice. The details for each no
 
 from __future__ import annotations
 
+from msgspec import Struct
 from msgspec.json import encode
 from msgspec.structs import replace
 
@@ -40,16 +41,30 @@ _VERDICTS = {
 }
 
 
+class ExplainedPlacement(Struct, frozen=True):
+    """The reasons for a resource's placement."""
+
+    explanation: Explanation
+    lines: list[str]
+    """The same reasons as sentences."""
+
+
 def explain(cluster: Cluster, name: str, node: str) -> list[str]:
+    """Return the sentences of `explain_placement`."""
+    return explain_placement(cluster, name, node).lines
+
+
+def explain_placement(cluster: Cluster, name: str, node: str) -> ExplainedPlacement:
     """Explain the placement of a resource and its children, for one node or for all if `node` is empty.
 
     The scheduler must already have built the transition graph. Raises Failure for an unknown resource or node.
     """
     try:
-        return text_lines(engine.explain(cluster, name, node or None))
+        found = engine.explain(cluster, name, node or None)
     except engine.NothingToExplain as error:
         near = did_you_mean(error.name, error.known)
         raise Failure(exit_codes.NO_SUCH, f"there is no {error.what} '{error.name}'{near}") from None
+    return ExplainedPlacement(found, text_lines(found))
 
 
 def text_lines(explanation: Explanation) -> list[str]:

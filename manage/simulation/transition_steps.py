@@ -23,6 +23,8 @@ class PlannedStep(NamedTuple):
     impact: str
     """The effect on clients, if the step interrupts a service."""
     blocked: bool = False
+    origin: str | None = None
+    destination: str | None = None
 
     @property
     def interrupts(self) -> bool:
@@ -43,7 +45,15 @@ def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
         impact = f"Node {node.name} is fenced: it is powered off or reset immediately"
         steps.append(PlannedStep("fence", node.name, text, impact))
     return steps + [
-        PlannedStep(change.change.lower(), change.resource, plan(change), _interruption(change), change.blocked)
+        PlannedStep(
+            change.change.lower(),
+            change.resource,
+            plan(change),
+            _interruption(change),
+            change.blocked,
+            change.origin,
+            change.destination,
+        )
         for change in summary.resources
     ]
 

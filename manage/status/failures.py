@@ -55,6 +55,19 @@ class FailureCount(Struct, frozen=True):
         )
 
 
+class Failures(Struct, frozen=True):
+    """Failed operations and fail counts."""
+
+    failures: list[FailureView]
+    fail_counts: list[FailureCount]
+
+
+def failures_of(status: ClusterStatus, primitives: frozenset[str] | None = None) -> Failures:
+    """Return the failures as a JSON document, limited to the IDs in `primitives` if given."""
+    failed = [each for each in status.failures if _is_selected(each.resource, primitives)]
+    return Failures(failed, failure_counts(status, primitives))
+
+
 def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = None) -> list[FailureCount]:
     """Return the fail count of each resource on each node, limited to the IDs in `primitives` if given."""
     return [

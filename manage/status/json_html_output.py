@@ -5,68 +5,169 @@ from __future__ import annotations
 import html
 import json
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 from msgspec import to_builtins as plain
 
 from manage.status.display_options import ShowOptions, shown_node, shown_resource
-from manage.status.model import ClusterStatus, NodeView, ResourceView
+from manage.status.model import (
+    BanView,
+    ClusterStatus,
+    FailureView,
+    FencingView,
+    HistoryView,
+    NodeState,
+    NodeView,
+    PendingOperationView,
+    ResourceView,
+    StatusSummary,
+    TicketView,
+)
 from manage.status.text import render_text
+from pengine.explain.availability_types import Service
+
+
+class NodeStatus(Struct, frozen=True, kw_only=True):
+    """The status of a node."""
+
+    name: str
+    id: str
+    kind: str
+    """`cluster`, `remote` or `guest`."""
+    online: bool
+    standby: bool
+    maintenance: bool
+    pending: bool
+    """Whether the node is still joining."""
+    unclean: bool
+    """Whether the node must be fenced."""
+    shutdown: bool
+    coordinator: bool
+    """Whether the node is the DC."""
+    health_colour: str
+    """`green`, `yellow` or `red`."""
+    feature_set: str
+    state: NodeState
+    host: str | UnsetType = UNSET
+    """The node that hosts this guest node."""
+    absent: str | UnsetType = UNSET
+    """Why the cluster neither connects to this remote node nor fences it."""
+    running: list[str]
+    """The active resources."""
+    attributes: dict[str, str]
+
+
+class ResourceStatus(Struct, frozen=True):
+    """The status of a resource. For a group, clone or bundle, read the roles and nodes of its `members`."""
+
+    kind: str
+    id: str
+    agent: str
+    role: str
+    """`Started`, `Stopped`, `Promoted` or `Unpromoted`."""
+    orphaned: bool
+    blocked: bool
+    managed: bool
+    maintenance: bool
+    failed: bool
+    promotable: bool
+    pending: str
+    """The pending state, such as `Starting`. Empty if no such operation is pending."""
+    target_role: str
+    nodes: list[str]
+    members: list[ResourceStatus] | UnsetType = UNSET
+
+
+class Status(Struct, kw_only=True):
+    """The cluster status. The command's arguments select the optional keys."""
+
+    summary: StatusSummary
+    nodes: list[NodeStatus] | UnsetType = UNSET
+    resources: list[ResourceStatus] | UnsetType = UNSET
+    failures: list[FailureView] | UnsetType = UNSET
+    bans: list[BanView] | UnsetType = UNSET
+    tickets: list[TicketView] | UnsetType = UNSET
+    history: dict[str, list[HistoryView]] | UnsetType = UNSET
+    """The operation history, by node."""
+    services: list[Service]
+    under_way: list[PendingOperationView]
+    fencing: list[FencingView]
+    notes: list[str]
 
 
 def render_json(status: ClusterStatus, options: ShowOptions) -> str:
-    """Render the status as a JSON object whose keys are the field names of the model."""
-    body: dict[str, object] = {"summary": plain(status.summary)}
+    """Render the status as a JSON object."""
+    return json.dumps(plain(status_document(status, options)), indent=2, ensure_ascii=False) + "\n"
+
+
+def status_document(status: ClusterStatus, options: ShowOptions) -> Status:
+    """Return the parts of the status that `options` selects."""
+    body = Status(
+        summary=status.summary,
+        services=status.services,
+        under_way=status.under_way,
+        fencing=status.fencing,
+        notes=status.advice,
+    )
     only = options.only_nodes
     if options.shows("nodes"):
-        body["nodes"] = [_node(node) for node in status.nodes if shown_node(options, node)]
+        body.nodes = [_node(node) for node in status.nodes if shown_node(options, node)]
     if options.shows("resources"):
         shown = [each for each in status.resources if not each.internal and shown_resource(options, each)]
-        body["resources"] = [_resource(each) for each in shown if only is None or _runs_on(each, only)]
+        body.resources = [_resource(each) for each in shown if only is None or _runs_on(each, only)]
     if options.shows("failures"):
-        body["failures"] = [plain(failure) for failure in status.failures if only is None or failure.node in only]
+        body.failures = [failure for failure in status.failures if only is None or failure.node in only]
     if options.shows("bans"):
-        body["bans"] = [plain(ban) for ban in status.bans]
+        body.bans = status.bans
     if options.shows("tickets"):
-        body["tickets"] = [plain(ticket) for ticket in status.tickets]
+        body.tickets = status.tickets
     if options.shows("operations") or options.shows("failcounts"):
-        body["history"] = {
-            node.name: [plain(view) for view in views] for node, views in status.history if shown_node(options, node)
-        }
-    body["services"] = plain(status.services)
-    body["under_way"] = [plain(operation) for operation in status.under_way]
-    body["fencing"] = [plain(record) for record in status.fencing]
-    body["notes"] = status.advice
-    return json.dumps(body, indent=2, ensure_ascii=False) + "\n"
+        body.history = {node.name: views for node, views in status.history if shown_node(options, node)}
+    return body
 
 
 def _runs_on(resource: ResourceView, nodes: tuple[str, ...]) -> bool:
     return any(node.name in nodes for node in resource.running_on())
 
 
-def _node(node: NodeView) -> dict[str, object]:
-    body: dict[str, object] = {
-        name: getattr(node, name)
-        for name in ("name", "id", "kind", "online", "standby", "maintenance", "pending", "unclean", "shutdown",
-                     "coordinator", "health_colour", "feature_set")
-    }  # fmt: skip
-    body["state"] = node.state
-    body |= {name: value for name in ("host", "absent") if (value := getattr(node, name))}
-    body["running"] = [resource.id for resource in node.running]
-    body["attributes"] = {attribute.name: attribute.value for attribute in node.attributes}
-    return body
+def _node(node: NodeView) -> NodeStatus:
+    return NodeStatus(
+        name=node.name,
+        id=node.id,
+        kind=node.kind,
+        online=node.online,
+        standby=node.standby,
+        maintenance=node.maintenance,
+        pending=node.pending,
+        unclean=node.unclean,
+        shutdown=node.shutdown,
+        coordinator=node.coordinator,
+        health_colour=node.health_colour,
+        feature_set=node.feature_set,
+        state=node.state,
+        host=node.host or UNSET,
+        absent=node.absent or UNSET,
+        running=[resource.id for resource in node.running],
+        attributes={attribute.name: attribute.value for attribute in node.attributes},
+    )
 
 
-def _resource(resource: ResourceView) -> dict[str, object]:
-    body: dict[str, object] = {
-        name: getattr(resource, name)
-        for name in ("kind", "id", "agent", "role", "orphaned", "blocked", "managed", "maintenance", "failed",
-                     "promotable", "pending")
-    }  # fmt: skip
-    body["target_role"] = resource.configured_target_role
-    body["nodes"] = [node.name for node in resource.nodes]
-    if resource.children:
-        body["members"] = [_resource(child) for child in resource.children]
-    return body
+def _resource(resource: ResourceView) -> ResourceStatus:
+    return ResourceStatus(
+        kind=resource.kind,
+        id=resource.id,
+        agent=resource.agent,
+        role=resource.role,
+        orphaned=resource.orphaned,
+        blocked=resource.blocked,
+        managed=resource.managed,
+        maintenance=resource.maintenance,
+        failed=resource.failed,
+        promotable=resource.promotable,
+        pending=resource.pending,
+        target_role=resource.configured_target_role,
+        nodes=[node.name for node in resource.nodes],
+        members=[_resource(child) for child in resource.children] or UNSET,
+    )
 
 
 class HtmlOptions(Struct, frozen=True):

@@ -6,7 +6,8 @@ import re
 import shlex
 from collections.abc import Mapping
 from itertools import groupby
-from typing import Any
+
+from msgspec import UNSET, Struct, UnsetType
 
 from ipc.system.linux_distribution import this_family
 from manage.wizards.arguments import fill, is_wanted
@@ -15,6 +16,61 @@ from manage.wizards.definition import NamedParameter, Wizard, WizardParameter, a
 from manage.wizards.parameter_types import KINDS
 
 _NAME_WIDTH = 16
+
+
+class WizardSummary(Struct, frozen=True):
+    """The name and purpose of a wizard."""
+
+    category: str
+    longdesc: str
+    name: str
+    shortdesc: str
+
+
+class WizardList(Struct, frozen=True):
+    """All wizards."""
+
+    wizards: list[WizardSummary]
+
+
+class WizardField(Struct, frozen=True):
+    """A parameter of a wizard."""
+
+    advanced: bool
+    example: str
+    longdesc: str
+    name: str
+    required: bool
+    shortdesc: str
+    type: str
+    unique: bool
+    value: str | UnsetType = UNSET
+    """The default."""
+
+
+class WizardStep(Struct, frozen=True):
+    """The parameters of a wizard, or of another wizard that it includes."""
+
+    longdesc: str
+    parameters: list[WizardField]
+    required: bool
+    shortdesc: str
+    name: str | UnsetType = UNSET
+    """The name of the included wizard."""
+
+
+class NodePreparation(Struct, frozen=True):
+    """Shell commands to run on the nodes before the wizard."""
+
+    title: str
+    commands: str
+
+
+class WizardDetails(WizardSummary, frozen=True):
+    """A wizard with its parameters and preparation steps."""
+
+    preparations: list[NodePreparation]
+    steps: list[WizardStep]
 
 
 def list_text() -> str:
@@ -81,17 +137,14 @@ def title_of_category(category: str) -> str:
     return category.upper() if category == "nfs" else category.capitalize()
 
 
-def as_entry(wizard: Wizard) -> dict[str, Any]:
-    """Return the JSON summary of a wizard for the wizard list."""
-    return {
-        "category": wizard.category,
-        "longdesc": wizard.description,
-        "name": wizard.name,
-        "shortdesc": wizard.summary,
-    }
+def wizard_list() -> WizardList:
+    """Return the JSON summaries of all wizards."""
+    return WizardList(
+        [WizardSummary(each.category, each.description, each.name, each.summary) for each in map(load, names())]
+    )
 
 
-def as_value(wizard: Wizard) -> dict[str, Any]:
+def wizard_details(wizard: Wizard, given: Mapping[str, str]) -> WizardDetails:
     """Return the full JSON description of a wizard, with one step for itself and one for each wizard that it
     includes.
     """
@@ -100,25 +153,24 @@ def as_value(wizard: Wizard) -> dict[str, Any]:
         part, defaults = load(include.wizard), dict(include.defaults)
         parameters = [(each, defaults.get(each.name, each.default)) for each in part.parameters]
         steps.append(_step(part.name, part.summary, include.required, parameters))
-    before = [{"title": title, "commands": commands} for title, commands in preparations(wizard, {})]
-    return {**as_entry(wizard), "preparations": before, "steps": steps}
+    before = [NodePreparation(title, commands) for title, commands in preparations(wizard, given)]
+    return WizardDetails(wizard.category, wizard.description, wizard.name, wizard.summary, before, steps)
 
 
-def _step(name: str, summary: str, required: bool, parameters: list[tuple[WizardParameter, str]]) -> dict[str, Any]:
-    named = {"name": name} if name else {}
-    values = [_parameter(parameter, default) for parameter, default in parameters]
-    return {"longdesc": "", "parameters": values, "required": required, "shortdesc": summary, **named}
+def _step(name: str, summary: str, required: bool, parameters: list[tuple[WizardParameter, str]]) -> WizardStep:
+    fields = [_parameter(parameter, default) for parameter, default in parameters]
+    return WizardStep("", fields, required, summary, name or UNSET)
 
 
-def _parameter(parameter: WizardParameter, default: str) -> dict[str, Any]:
-    value = {
-        "advanced": False,
-        "example": parameter.example,
-        "longdesc": "",
-        "name": parameter.name,
-        "required": parameter.required and not default,
-        "shortdesc": parameter.summary,
-        "type": parameter.kind,
-        "unique": parameter.kind == "resource",
-    }
-    return {**value, "value": default} if default else value
+def _parameter(parameter: WizardParameter, default: str) -> WizardField:
+    return WizardField(
+        advanced=False,
+        example=parameter.example,
+        longdesc="",
+        name=parameter.name,
+        required=parameter.required and not default,
+        shortdesc=parameter.summary,
+        type=parameter.kind,
+        unique=parameter.kind == "resource",
+        value=default or UNSET,
+    )

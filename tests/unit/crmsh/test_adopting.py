@@ -332,7 +332,7 @@ def test_dry_run_needs_no_cluster_until_it_reads():
 
     trial = DryRunBackend(NoCluster())
     require_live_cib(SimpleNamespace(backend=trial))
-    assert trial.lines() == ["nothing was changed"]
+    assert trial.take_report()[1] == "nothing was changed"
     with pytest.raises(BackendError, match="cannot reach"):
         trial.read()
 

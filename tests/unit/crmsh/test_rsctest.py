@@ -8,7 +8,7 @@ from crmsh.levels import agent_commands
 from crmsh.levels.command_framework import CommandError
 from manage.actions.run_on_nodes import NodeResult
 
-SESSION = SimpleNamespace(copy=SimpleNamespace(names=lambda *_: ["db"], base=None), out=lambda _: None)
+SESSION = SimpleNamespace(copy=SimpleNamespace(names=lambda *_: ["db"], base=None), report=lambda *_, append: None)
 
 
 @pytest.fixture
