@@ -5,18 +5,16 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 
-from msgspec import Struct
-
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmsh.levels import cluster_on_corosync
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.timing_documents import Timing
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
 from host.corosync import local_corosync
 from ipc import exit_codes
 from manage.actions.heartbeat_timing import (
-    Proposal,
     keepalive_for,
     measure,
     missing_ms,
@@ -28,15 +26,6 @@ from manage.actions.heartbeat_timing import (
 from manage.common.durations import human_duration
 
 DEADTIME_MS_LEAST = 50
-
-
-class Timing(Struct, frozen=True):
-    """The heartbeat timeouts and measurements of the native stack."""
-
-    nodes: dict[str, TimesNow]
-    offline: tuple[str, ...]
-    proposal: Proposal | None
-    """Null until there are enough measurements."""
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
