@@ -462,7 +462,8 @@ def _check_levels(document: Document) -> Iterable[Report]:
                 yield _report(
                     "level.pattern",
                     "error",
-                    f"{text}. Nodes that it might match cannot be fenced. Correct it with 'crm configure edit'",
+                    f"{text}. Nodes that the pattern might match cannot be fenced. Correct it with 'crm "
+                    "configure edit'",
                     level,
                 )
         for name in map(str.strip, level.get("devices", "").split(",")):

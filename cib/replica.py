@@ -366,9 +366,7 @@ class Replica:
         return [] if self._in_step else self._read(message, now)
 
     def _adopt(self, event: Adopt, now: Milliseconds) -> list[Effect]:
-        assert self._sequencer is None, (
-            "the newest CIB must be adopted before this node starts to order CIB writes as the DC"
-        )
+        assert self._sequencer is None, "a new DC must adopt the newest CIB before it starts to process CIB writes"
         return self._read(event, now)
 
     # Documents from other nodes
@@ -481,7 +479,9 @@ class Replica:
         outcome = message.outcome
         if outcome.rc and waiting.in_doubt and not waiting.forward.at_once:
             # The earlier DC may have applied the write, and its document may still be chosen.
-            text = f"an earlier DC did not answer, and the current DC reports: {outcome.text}; {_NOT_KNOWN}"
+            text = (
+                f"an earlier DC did not answer this CIB write, and the current DC reports: {outcome.text}; {_NOT_KNOWN}"
+            )
             outcome = msgspec.structs.replace(outcome, rc=exit_codes.TIMEOUT, text=text)
         return [WriteDone(waiting.client_id, outcome)]
 

@@ -124,7 +124,8 @@ class Store:
         except msgspec.DecodeError as error:  # The entry is complete, so it may have been acknowledged.
             text = f"{directory / JOURNAL} has an entry that this version cannot read ({error})"
             raise UnusableError(
-                f"{text}. Start the version that wrote it, or delete the file and lose the configuration changes in it"
+                f"{text}. Start the Pacekeeper version that wrote the file, or delete the file and lose "
+                "the configuration changes in it"
             ) from None
         behind = pending_journal_base(record, found, entry.number) if entry is not None else None
         if entry is not None and behind is not None:

@@ -48,7 +48,10 @@ from pengine.working_set.cluster_model import Cluster
 NEWEST = 5
 """The number of recent operations on the Status page."""
 A_PART = "your ACL hides part of the cluster, and that part was not checked"
-OUTLINED = "the configuration was not checked: for a cluster this large, it is loaded when you open another page"
+OUTLINED = (
+    "the configuration was not checked because it is not loaded yet. In a cluster this large, the console "
+    "loads it only when you open another page"
+)
 
 
 class ConfigurationCache:

@@ -326,7 +326,7 @@ class DcTerm:
             reason = f"{sender} has a newer configuration than the one that the DC chose"
             self._member.election.next_round(reason, now)
         elif (beyond := dc.outranking_round(request)) is not None:
-            reason = f"{sender} has already run actions for the DC of election round {beyond}"
+            reason = f"{sender} has already run actions for a previous DC, which was elected in round {beyond}"
             self._member.election.next_round(reason, now, beyond)
         else:
             dc.on_join_request(sender, request, state, now)

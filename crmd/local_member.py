@@ -448,7 +448,7 @@ class LocalMember:
                     self.node.local_stop.begin("this node is not a cluster member")
             case TimerOwner.MEMBER if timer == OFFER_TIMER:
                 if state is State.PENDING and self.follower.term == NO_TERM:
-                    self.election.next_round("the DC election winner sent no join offer", now)
+                    self.election.next_round("the newly elected DC did not invite this node to join", now)
             case TimerOwner.MEMBER:
                 if not is_dc and self.membership.view is not None and self.follower.is_dc_silent(now):
                     self.election.next_round(f"the DC {self.follower.term.dc} is not responding", now)

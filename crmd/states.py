@@ -118,8 +118,8 @@ _NO_VIEW = Impossible("elections, joins and scheduling require this node to be a
 _NOT_ELECTING = Impossible("a DC election can end only once in each election round")
 _NOT_DC = Impossible("this state machine input is valid only on the DC")
 _NOT_YET = Impossible("the members have not joined")
-_ONCE = Impossible("this step was already completed in the current term")
-_OWN_OFFER = Impossible("a DC must resign before it accepts another node's offer")
+_ONCE = Impossible("this step of the join process was already completed since the last DC election")
+_OWN_OFFER = Impossible("this node must give up the DC role before it can join another DC")
 _LEFT = Impossible("this node has already left the cluster")
 
 _DC_STATES = (
@@ -175,7 +175,9 @@ _DC_ROWS: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
         FsaInput.CONFIRMED: _ONCE,
         FsaInput.REJOIN: _REJOIN,
         FsaInput.COMPUTE: _COMPUTE,
-        FsaInput.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
+        FsaInput.GRAPH: Impossible(
+            "the DC requests a transition graph from the scheduler only in the state S_POLICY_ENGINE"
+        ),
         FsaInput.NOTHING_TO_DO: _REST,
     },
     State.IDLE: {
@@ -183,7 +185,9 @@ _DC_ROWS: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
         FsaInput.CONFIRMED: _ONCE,
         FsaInput.REJOIN: _REJOIN,
         FsaInput.COMPUTE: _COMPUTE,
-        FsaInput.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
+        FsaInput.GRAPH: Impossible(
+            "the DC requests a transition graph from the scheduler only in the state S_POLICY_ENGINE"
+        ),
         FsaInput.NOTHING_TO_DO: Impossible("the DC is already idle"),
     },
 }
@@ -224,7 +228,7 @@ TABLE: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
         FsaInput.LOST: FsaStep(State.PENDING, (FsaAction.WAIT_FOR_OFFER,)),
         FsaInput.OFFER: _ACCEPT,
         FsaInput.JOINED: Impossible(
-            "a join can be acknowledged only after the join request, which is sent in the state S_PENDING"
+            "the DC cannot acknowledge this node's join before this node has asked to join (in the state S_PENDING)"
         ),
         FsaInput.LEAVE: _DEPART,
         **_refused(_DC_INPUTS, _NOT_DC),

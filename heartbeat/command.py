@@ -188,7 +188,9 @@ def _parser() -> argparse.ArgumentParser:
         f"(default: ${BIND_VARIABLE})",
     )
     parser.add_argument(
-        "--enable", action="store_true", help="with arbiter: install a systemd unit that starts it now and at boot"
+        "--enable",
+        action="store_true",
+        help="with the 'arbiter' action: install a systemd unit that starts the arbiter now and at boot",
     )
     parser.add_argument(
         "--port",

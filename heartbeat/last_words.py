@@ -48,7 +48,10 @@ def main(arguments: list[str], voice: Transport | None = None) -> None:
         try:
             save_plan(directories.run, SavedPlan(plan, dict(os.environb), on_corosync=voice is not None))
         except OSError as error:
-            text = f"Cannot write to {directories.run}: {error.strerror}. `heartbeat after-exit` will not work"
+            text = (
+                f"Cannot write to {directories.run}: {error.strerror}. `heartbeat after-exit` will be unable "
+                "to stop resources if all cluster processes are killed"
+            )
             _log(plan.node, Note("warning", "last_words.not_saved", text))
 
     with socket.socket(fileno=int(arguments[0])) as connection:

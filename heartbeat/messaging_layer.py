@@ -269,8 +269,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             # runs here.
             return self._end(
                 0,
-                "exiting without a leave announcement: the resources left running here are unknown to "
-                f"{', '.join(strangers)}",
+                "exiting without announcing a clean shutdown, because the resources left running here "
+                f"are unknown to {', '.join(strangers)}",
             )
         self._lifecycle = Lifecycle.LEAVING
         return [Note("notice", "node.leaving", f"{self._name} is leaving the cluster"), *self._announce_leave(now)]
@@ -291,7 +291,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if given is None:
             return []
         text = (
-            "Watchdog self-fencing is active: this node resets itself when it is cut off"
+            "Watchdog self-fencing is active: this node resets itself when it is cut off from the cluster"
             if given
             else ("Watchdog self-fencing is no longer active on this node")
         )

@@ -414,7 +414,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         effects: list[Effect] = [*self._draining.on_announcement(word, now)]
         if word.remains == "empty" and not self._supervisor.fencing:
             effects += self._detector.suspect(
-                word.sender, "its heartbeat daemon died, and all its resources have stopped", now
+                word.sender, "the node's heartbeat daemon died, and all its resources have stopped", now
             )
             effects += self._membership_effects(self._membership.on_peer_lost(now), now)
         return effects

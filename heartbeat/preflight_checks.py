@@ -103,8 +103,20 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
         return [Problem("error", path, line, f"engine: cannot determine the previously used cluster stack: {error}")]
     if last in (None, config.engine):
         return []
-    expected = f"engine {last}; to switch all nodes together, run 'crm cluster engine {config.engine}'"
-    return [Problem("error", path, line, f"engine: this node last ran on {last}", config.engine, expected)]
+    expected = (
+        f"'engine {last}' in ha.cf; to switch all nodes to the other cluster stack, run 'crm cluster engine "
+        f"{config.engine}'"
+    )
+    return [
+        Problem(
+            "error",
+            path,
+            line,
+            f"engine: the cluster stack cannot be changed by editing ha.cf; this node last ran on {last}",
+            config.engine,
+            expected,
+        )
+    ]
 
 
 def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> list[Problem]:
@@ -113,7 +125,15 @@ def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> li
         if needing and links and all(plan.is_ipv6 for plan in plan_links(links)):
             names = ", ".join(needing)
             text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
-            return [Problem("error", path, 0, text, expected=f"an IPv4 link until the software on {names} is updated")]
+            return [
+                Problem(
+                    "error",
+                    path,
+                    0,
+                    text,
+                    expected=f"ha.cf to keep an IPv4 link until Pacekeeper on {names} is updated",
+                )
+            ]
     return []
 
 
@@ -194,7 +214,7 @@ def _compare_with_members(directories: NodeDirectories, node: str, config: HaCon
     except QueryFailed as error:
         return [Problem("info", path, 0, f"ha.cf was not compared with the other nodes: {error}")]
     members = {name: {setting.name: setting.in_file for setting in trial.settings} for name, trial in trials.items()}
-    expected = "the same value on all nodes before any node is restarted"
+    expected = "the same value on all nodes; correct ha.cf before you restart any node"
     found = differences({**members, node: cluster_wide_values(config)})
     return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]
 

@@ -8,7 +8,10 @@ from ipc.access.secret_masking import MASK, PATTERNS, embedded_secrets, is_secre
 from lrmd.execution_outcome import printable
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentTraits, OcfExit, Operation
 
-WITHHELD = "The output is not recorded, because the resource has stashed secrets. See the log on the failed node."
+WITHHELD = (
+    "The agent's output is not recorded, because it may contain the resource's secret parameters. See the "
+    "log on the failed node."
+)
 _PATTERNS = (*PATTERNS, "*token*", "*pwd*", "*credential*")
 _EXAMINED_LENGTH = 4 * ERROR_LINE_LENGTH
 _COLOR = re.compile(r"\x1b\[[0-9;]*m")

@@ -401,7 +401,10 @@ class Executor:
         elif name.startswith(_SELF_PROBE_TIMER):
             self._self_probe(name.removeprefix(_SELF_PROBE_TIMER))
         elif name == _LEASE_TIMER:
-            self._stop_everything("the node's lease has expired, and pacekeeper-remoted does not respond")
+            self._stop_everything(
+                "this remote node's lease (its time-limited permission to run resources) has expired, and "
+                "pacekeeper-remoted does not respond"
+            )
         elif name == _GRACE_TIMER and self._self_stop.mode is Mode.GRACE:
             self._stop_everything(f"{self._self_stop.reason}, and the controller did not stop everything in time")
 

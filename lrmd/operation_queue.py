@@ -116,8 +116,8 @@ class OperationQueues:
         """Log the names of the parameters that changed since the start. The values may be secret."""
         if changed:
             text = (
-                f"Stopping {operation.resource} with the parameters from its start. Changed since then: "
-                f"{', '.join(changed)}"
+                f"Stopping {operation.resource} with the parameters that it was started with. Parameters "
+                f"changed since then: {', '.join(changed)}"
             )
             self._out.append(Note("info", "operation.as_started", text, {"resource": operation.resource}))
 

@@ -32,13 +32,18 @@ class RequestGate:
     def refusal(self, stamp: OrderStamp, *, stops: bool) -> Refusal | None:
         """Return the reason to reject a request, or None. `stops` means that the request cannot start anything."""
         if stamp.view == LOCAL_VIEW:
-            return None if stops else Refusal(stale=False, reason="only stop requests are accepted without a DC")
+            return (
+                None
+                if stops
+                else Refusal(stale=False, reason="only stop requests are accepted unless they come from a DC")
+            )
         if self.view == 0:
             return Refusal(stale=False, reason="this node is not a cluster member")
         if stamp.view < self.view:
             return Refusal(
                 stale=True,
-                reason=f"the request is from membership {stamp.view}, but the current membership is {self.view}",
+                reason=f"the request was issued under cluster membership {stamp.view}, but the current "
+                f"membership is {self.view}",
             )
         return self._compared_to_newest(stamp)
 

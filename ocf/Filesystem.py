@@ -69,7 +69,8 @@ PARAMETERS = (
     Parameter(
         "fast_stop",
         "fast stop",
-        "Fail a stop after at most six seconds. By default, unmounting is retried until shortly before the timeout.",
+        "Make the stop operation fail if the filesystem cannot be unmounted within six seconds.\nBy "
+        "default, unmounting is retried until shortly before the stop timeout.",
         kind="boolean",
         default="no",
     ),
@@ -83,8 +84,9 @@ PARAMETERS = (
     Parameter(
         "force_unmount",
         "Kill processes before unmount",
-        "Whether a stop kills the processes that use the filesystem: true, false or safe. The search for processes\n"
-        "does not block on a hung filesystem, so true and safe are equivalent.",
+        "Whether a stop kills the processes that use the filesystem: true, false or safe. In this "
+        "agent,\n'true' and 'safe' are equivalent, because its search for processes never blocks on a "
+        "hung filesystem.",
         default="true",
     ),
 )
@@ -249,7 +251,10 @@ def _start(call: Call) -> Exit:
         if is_surely_other(mount, _wanted(call), mounts):
             fail(Exit.GENERIC, f"cannot mount {device}: {mount.source} is already mounted on {directory}")
         if belongs_to_machine(mount, device):
-            fail(Exit.GENERIC, f"the system has mounted {mount.source} on {directory}. Choose another directory")
+            fail(
+                Exit.GENERIC,
+                f"{mount.source} on {directory} is one of the operating system's own mounts. Choose another directory",
+            )
         return Exit.OK
     if hidden := mounted_below(mounts, directory):
         fail(Exit.GENERIC, f"mounting {directory} would hide {hidden[0].source} on {hidden[0].directory}")

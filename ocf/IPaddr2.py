@@ -53,7 +53,8 @@ PARAMETERS = (
     Parameter(
         "broadcast",
         "Broadcast address",
-        "The broadcast address; + sets the host bits of the network, - clears them. The default is +.",
+        "The broadcast address. Use '+' (the default) for the network address with all host bits set to "
+        "1,\nor '-' for the network address with all host bits set to 0.",
         default="",
     ),
     Parameter(
@@ -70,7 +71,8 @@ PARAMETERS = (
     Parameter(
         "unique_clone_address",
         "Create a unique address for cloned instances",
-        "Give each instance of a globally unique clone its own address: ip plus the instance number.",
+        "Give each instance of a globally unique clone its own address, which is calculated by "
+        "adding\nthe instance number to the 'ip' parameter.",
         kind="boolean",
         default="false",
     ),
@@ -84,7 +86,9 @@ PARAMETERS = (
     Parameter(
         "arp_count",
         "ARP/NA packet count sent during initialization",
-        "Number of times that a start announces the address. All but the first are sent in the background.",
+        "Number of gratuitous ARP packets or neighbour advertisements to send when the resource "
+        "starts.\nThe start operation waits only for the first packet. The rest are sent in the "
+        "background.",
         kind="integer",
         default="5",
     ),

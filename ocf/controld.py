@@ -136,7 +136,8 @@ AGENT = Agent(
         Parameter(
             "args",
             "Daemon options",
-            "Command-line options for dlm_controld. The default leaves startup fencing to the cluster.",
+            "Command-line options for dlm_controld. The default, '-s 0', disables DLM's own startup "
+            "fencing,\nbecause the cluster manager performs startup fencing.",
             default="-s 0",
         ),
         Parameter(

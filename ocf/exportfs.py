@@ -176,7 +176,10 @@ def _options(call: Call, number: int) -> str:
 def _start(call: Call) -> Exit:
     _check_node(call)
     for export in _permanent(call):
-        fail(Exit.GENERIC, f"/etc/exports already exports {export.directory} to {export.client}. Remove it there")
+        fail(
+            Exit.GENERIC,
+            f"/etc/exports already exports {export.directory} to {export.client}. Remove the entry from that file",
+        )
     wanted = _wanted(call)
     ours = dict.fromkeys([*_recorded_exports(call), *wanted])
     write_state(_state(call), "".join(f"{each.directory}\t{each.client}\n" for each in ours))

@@ -95,7 +95,11 @@ def _monitor(call: Call) -> Exit:
     if not _serves():
         fail(Exit.GENERIC, "the kernel's NFS server has no running threads")
     if call.text("nfs_shared_infodir") and not is_bound:
-        fail(Exit.GENERIC, "the NFS server is not using nfs_shared_infodir. Run 'systemctl disable --now nfs-server'")
+        fail(
+            Exit.GENERIC,
+            "the NFS server is not using nfs_shared_infodir, so it may have been started outside the "
+            "cluster. Run 'systemctl disable --now nfs-server'",
+        )
     states = _states()
     for unit in (_SERVER, _MOUNTD, *([] if call.flag("nfsv4_only") else [_STATD])):
         if states.get(unit) not in ("active", "reloading"):
@@ -207,12 +211,14 @@ AGENT = Agent(
         Parameter(
             "nfs_server_scope",
             "Server scope",
-            "The name that the server reports on every node. NFSv4 clients reclaim locks only if it is unchanged.",
+            "The identity that the NFS server presents to clients, whichever node it runs on. After a "
+            "failover,\nNFSv4 clients reclaim their locks only if this identity is unchanged.",
         ),
         Parameter(
             "nfs_no_notify",
             "Do not notify clients",
-            "Leave the notification of NFSv3 clients to nfsnotify. Set this if the virtual IP starts after the server.",
+            "Do not notify NFSv3 clients to reclaim their locks, and let an nfsnotify resource do so "
+            "instead.\nSet this if the virtual IP starts after the server.",
             kind="boolean",
             default="false",
         ),
@@ -238,7 +244,8 @@ AGENT = Agent(
         Parameter(
             "nfsv4_only",
             "NFSv4 only",
-            "Do not require statd to be running. Set the NFS versions to serve in /etc/nfs.conf.",
+            "Do not require rpc.statd, which NFSv4 does not use, to be running. This parameter does not "
+            "disable NFSv3.\nTo select the NFS versions that the server offers, edit /etc/nfs.conf.",
             kind="boolean",
             default="false",
         ),

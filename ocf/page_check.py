@@ -76,7 +76,11 @@ def read_check(path: Path, name: str, server: str) -> Check:
         elif key in _KEYWORDS:
             found[key] = value.strip()
         elif key and not key.startswith("#"):
-            fail(Exit.NOT_CONFIGURED, f"{path}, line {number}: {key!r} is not one of {', '.join(_KEYWORDS)}, end")
+            fail(
+                Exit.NOT_CONFIGURED,
+                f"{path}, line {number}: {key!r} is not a valid keyword (valid keywords: "
+                f"{', '.join((*_KEYWORDS, 'end'))})",
+            )
     if not found or not found.get("url") or not found.get("match"):
         fail(Exit.NOT_CONFIGURED, f"{path} has no test {name or 'definition'} with both 'url' and 'match'")
     user = f"{found['user']}:{found.get('password', '')}" if found.get("user") else ""

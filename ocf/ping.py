@@ -166,8 +166,8 @@ AGENT = Agent(
         Parameter(
             "dampen",
             "Dampening interval",
-            "How long the cluster collects changes of the attribute from all nodes before it acts on them.\n"
-            "The value is passed to attrd_updater.",
+            "How long the cluster waits before it acts on a change of the ping attribute, so that the "
+            "other nodes\ncan report their changes too. The value is passed to attrd_updater.",
             default="5s",
             reloadable=True,
         ),

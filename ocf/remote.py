@@ -15,7 +15,11 @@ def _validate(call: Call) -> None:
 
 
 def _refuse(_call: Call) -> Exit:
-    fail(Exit.UNIMPLEMENTED, "only the cluster can connect to a remote node. Use 'crm resource start' and 'crm status'")
+    fail(
+        Exit.UNIMPLEMENTED,
+        "only the cluster can connect to a remote node, so this agent cannot be run manually. Use 'crm "
+        "resource start' and 'crm status'",
+    )
 
 
 AGENT = Agent(

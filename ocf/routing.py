@@ -117,10 +117,11 @@ AGENT = Agent(
         Parameter(
             "routes",
             "Routes",
-            "Semicolon-separated arguments for 'ip route add', such as:\n"
-            "10.1.0.0/16 via 192.0.2.1; blackhole 10.2.0.0/16\n"
-            "A route is inserted before equivalent routes unless it begins with 'add' or 'append'. For an IPv6 route\n"
-            "that contains no IPv6 address, write 'inet6' before the destination.",
+            "Semicolon-separated arguments for 'ip route add', such as:\n10.1.0.0/16 via 192.0.2.1; "
+            "blackhole 10.2.0.0/16\nBy default, a route takes precedence over existing equivalent "
+            "routes. To use 'ip route add' or\n'ip route append' behaviour instead, begin the entry "
+            "with 'add' or 'append'. For an IPv6 route\nthat contains no IPv6 address, write 'inet6' "
+            "before the destination.",
         ),
         Parameter(
             "rules",

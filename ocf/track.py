@@ -264,15 +264,18 @@ AGENT = Agent(
         Parameter(
             "full_command",
             "Match the command",
-            "Compare a one-word 'process' value with the command line instead of the process name.",
+            "Match the 'process' parameter against the command line (/proc/PID/cmdline) instead of the "
+            "process name.\nIf 'process' includes arguments, the command line is always used.",
             "boolean",
             "false",
         ),
         Parameter(
             "param_match",
             "How arguments match",
-            "With 'exact', all arguments must match. 'partial' allows additional arguments. 'initial' also allows\n"
-            "the last configured argument to be a prefix.",
+            "How the arguments in the 'process' parameter are compared with those of a running "
+            "process.\n'exact' requires identical arguments. 'partial' allows the process to have "
+            "additional arguments at the end.\n'initial' accepts any command line that begins with the "
+            "configured text, so 'app --po' matches 'app --port'.",
         ),
         Parameter(
             "quorum",
@@ -290,7 +293,8 @@ AGENT = Agent(
         Parameter(
             "file",
             "File with a number",
-            "The node attribute is set to the number at the start of this file, or to 0 if there is none.",
+            "The file to track. The node attribute is set to the number at the start of the file, or to "
+            "0 if the file\ndoes not start with a number.",
         ),
         Parameter(
             "missing",
@@ -319,7 +323,8 @@ AGENT = Agent(
         Parameter(
             "init_fail",
             "Start in the failed state",
-            "Start with the node attribute at 0. By default, the first check alone determines the initial value.",
+            "Treat the check as failed (node attribute 0) when the resource starts. By default, the "
+            "result of the first\ncheck determines the attribute's initial value.",
             "boolean",
             "false",
         ),

@@ -122,8 +122,8 @@ def _check(call: Call, below: KernelInterface) -> None:
         fail(
             Exit.GENERIC,
             f"a switch drops frames from {_mac(call)}: neighbours reply only to the MAC address of "
-            f"{below.name}. Allow the address on the switch (port security, forged transmits), or "
-            "disable use_vmac",
+            f"{below.name}. Allow the virtual MAC address in the switch's 'port security' or 'forged "
+            "transmits' setting, or disable use_vmac",
         )
     if found is MacProbeResult.UNKNOWN:
         sys.stderr.write(f"cannot verify that the network accepts {_mac(call)}: no neighbour replies on {below.name}\n")

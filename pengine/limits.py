@@ -41,5 +41,5 @@ def check_instances(subject: str, name: str, number: int, nodes: int = 0) -> Non
 def check_preference_steps(steps: int, resource: str) -> None:
     """Raise `SchedulerLimitError` if propagating colocation preferences has taken too many steps."""
     if steps > PREFERENCE_STEPS_MAX:
-        found = f"its colocations form loops with more than {PREFERENCE_STEPS_MAX} possible paths"
+        found = f"its colocations form loops that take more than {PREFERENCE_STEPS_MAX} steps to evaluate"
         raise SchedulerLimitError(f"resource '{resource}'", found, "colocations with fewer loops")

@@ -180,7 +180,10 @@ class RemoteDaemon:
             self._lease_is_saved = True
         except OSError as error:
             if self._lease_is_saved:
-                text = f"Cannot save the lease in {self._directories.run}: {error.strerror}. Repair the directory"
+                text = (
+                    "Cannot save this remote node's lease (its permission to run resources) in "
+                    f"{self._directories.run}: {error.strerror}. Repair the directory"
+                )
                 self._log.note(Note("critical", "lease.not_saved", f"{text} before the daemon is restarted"))
             self._lease_is_saved = False
         self._executor.stop_at(lease.backstop_at)

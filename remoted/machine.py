@@ -262,10 +262,15 @@ class RemoteMachine:
             return
         if self._lease.is_held:
             self._drain(
-                "this node's lease has expired: fencing is off, and no member that may run resources is connected"
+                "this node's lease has expired, so it may no longer run resources. With fencing "
+                "disabled, a remote node must stay connected to a cluster member that is allowed to run "
+                "resources"
             )
         else:
-            self._drain("the previous daemon ended before all resources were stopped, or its lease file is damaged")
+            self._drain(
+                "the previous pacekeeper-remoted process exited before all resources were stopped, or its "
+                "lease file is damaged"
+            )
 
     # joins
 

@@ -54,7 +54,7 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
     if len(text) > MAX_METADATA_BYTES:
         raise MetadataError(f"it is longer than {MAX_METADATA_BYTES} bytes")
     if "<!ENTITY" in text:
-        raise MetadataError("the metadata declares XML entities, which no agent needs")
+        raise MetadataError("the metadata declares XML entities, which are not allowed in fence agent metadata")
     try:
         root = ElementTree.fromstring(text.strip())
     except ElementTree.ParseError as error:

@@ -98,7 +98,7 @@ class DeviceQuery:
         used = {step.device.id for steps in plan for step in steps}
         self.names = tuple(device.id for device in reaching if device.id in used)
         self.problems += [
-            f"{device.id} is not used, because it is in no usable fencing level of {self._name}"
+            f"{device.id} is not used, because no usable fencing level of {self._name} includes this device"
             for device in reaching
             if device.id not in used
         ]

@@ -62,7 +62,10 @@ MAX_WAITING = 256
 MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
 _REJOINED = "it has restarted and rejoined the cluster"
-_ALREADY_FORWARDED = "no device on this node can fence the target, and other members are already being tried"
+_ALREADY_FORWARDED = (
+    "no device on this node can fence the target, and a fencing request has already been forwarded to other "
+    "cluster members"
+)
 
 
 class Fencer:
@@ -164,7 +167,9 @@ class Fencer:
         self._own_resets.configure(event)
         for problem in unreadable(event.levels):
             self._note(
-                "error", "fence.level", f"{problem}; nodes that it might match cannot be fenced until it is corrected"
+                "error",
+                "fence.level",
+                f"{problem}; nodes that the pattern might match cannot be fenced until the pattern is corrected",
             )
         for job in self._jobs.values():
             job.outdated = job.stage is not JobStage.QUEUED
@@ -241,7 +246,7 @@ class Fencer:
                     self._forward_failed(job, f"on {event.sender}: {event.message.reason}")
             case ResetYourself(incarnation):
                 if incarnation == self._generations.get(self._node):
-                    reason = f"{event.sender} requested self-fencing because no device can fence this node"
+                    reason = f"{event.sender} asked this node to reset itself, because no device can fence this node"
                     self._out.append(ResetOrdered(reason))
 
     def _on_forwarded_request(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
@@ -522,7 +527,9 @@ class Fencer:
         job.begun = False  # all earlier attempts have failed by now
         text = f"Waiting for the lost node {job.target} to be reset by its watchdog"
         if self._own_resets.is_timeout_too_short(promise):
-            text += f"; fencing-watchdog-timeout is too short for its watchdog timeout of {promise.watchdog_ms} ms"
+            text += (
+                f"; fencing-watchdog-timeout is too short for the node's watchdog timeout of {promise.watchdog_ms} ms"
+            )
         self._note("notice", "fence.own_reset", text, target=job.target)
         self._await_watchdog_reset(job)
 
@@ -536,7 +543,10 @@ class Fencer:
                 why = "it has rejoined the cluster"
                 if self._has_restarted(job.target, job.life):
                     # A restart of the cluster software looks the same as a reboot, so this is no confirmation.
-                    why = "it restarted and rejoined before the watchdog timeout, so its reset is unconfirmed"
+                    why = (
+                        "the node restarted and rejoined before the watchdog timeout, so it is unknown "
+                        "whether the watchdog reset it"
+                    )
                 self._finish(job, ok=False, device="", by=self._node, reason=why, needless=True)
             return
         try:

@@ -32,8 +32,9 @@ def _check_host_map(text: str) -> Iterator[str]:
             yield f"pcmk_host_map lists {item.node} twice, and only one entry is used. Write {item.node}:PLUG,PLUG"
         elif has_literal_backslash(item.text):
             yield (
-                f"pcmk_host_map passes '{item.plug}' to the agent with the backslash, which Pacemaker 2.1 removes. "
-                "Remove the backslash, or double it if it is part of the name"
+                f"pcmk_host_map passes '{item.plug}' to the agent with the backslash included, whereas "
+                "Pacemaker 2.1 strips the backslash. Remove the backslash, or double it if it is part "
+                "of the name"
             )
 
 
@@ -52,7 +53,7 @@ def _check_action(device: Device) -> Iterator[str]:
     if action.lower() not in MEANS_OFF:
         yield f"action={action} is ignored. Remove it, and use fencing-action or pcmk_reboot_action instead"
     elif device.command("reboot") != action:
-        yield f"action={action} is ignored for reboots because pcmk_reboot_action is set. Remove action"
+        yield f"action={action} is ignored for reboots because pcmk_reboot_action is set. Remove the 'action' parameter"
     else:
         yield f"action={action} is deprecated, and is treated as pcmk_reboot_action={action}. Set that instead"
 

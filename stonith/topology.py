@@ -29,7 +29,10 @@ def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyL
     if found:
         return sorted(found, key=lambda level: level.index)
     for problem in unreadable(levels):
-        raise UnreadableLevel(f"{problem}; it might apply to {target}, so fencing with a single device is unsafe")
+        raise UnreadableLevel(
+            f"{problem}; that fencing level might apply to {target}, so it is unsafe to ignore the level and "
+            "fence with a single device"
+        )
     return None
 
 

@@ -27,7 +27,13 @@ BUNDLE_OPTIONS = {
         ),
         Setting("host-interface", "string", "", "Names the host interface on which the IP addresses are added"),
         Setting("host-netmask", "nonnegative_integer", "32", "Sets the prefix length of the containers' IP addresses"),
-        Setting("control-port", "port", "3121", "Allows the bundle to contain a resource even without ip-range-start"),
+        Setting(
+            "control-port",
+            "port",
+            "3121",
+            "Sets the TCP port on which the cluster connects to each container to manage the resource "
+            "inside it. If this port is set, ip-range-start is not required",
+        ),
         Setting("add-host", "boolean", "true", "Adds the names of all replicas to /etc/hosts in each container"),
     ),
     "port-mapping": (

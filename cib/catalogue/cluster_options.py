@@ -44,7 +44,7 @@ CLUSTER_OPTIONS = (
         Setting(
             "election-timeout", "duration", "2min", "Sets the timeout of a DC election in Pacemaker", advanced=True
         ),
-        "an election needs only one round of messages after each membership change",
+        "a DC election needs no timeout, because it takes only one round of messages after each membership change",
     ),
     Setting(
         "shutdown-escalation",
@@ -166,8 +166,8 @@ CLUSTER_OPTIONS = (
         "select",
         "panic",
         "Selects how a running node reacts when it is notified that it was fenced",
-        "Other nodes are about to start its resources. With panic, the node reboots. With stop, it "
-        "stops all resources and leaves the cluster.",
+        "A fenced node must not keep running resources, because other nodes are about to start them. "
+        "With panic, the node reboots. With stop, it stops all resources and leaves the cluster.",
         words=("stop", "panic"),
         older=("fence-reaction",),
     ),
@@ -203,8 +203,8 @@ CLUSTER_OPTIONS = (
         "time_of_day",
         "04:00",
         "Sets the time of the daily test of all fence devices",
-        "The DC uses its local time, and sends an alert if a result is worse than before. The value "
-        "'never' disables the daily test. To test manually, run `crm cluster fence-test`.",
+        "The time is the DC's local time. The DC sends an alert if a test result is worse than before. "
+        "The value 'never' disables the daily test. To test manually, run `crm cluster fence-test`.",
     ),
     Setting(
         "health-check-interval",
@@ -219,8 +219,8 @@ CLUSTER_OPTIONS = (
         "time_of_day",
         "04:30",
         "Sets the time of the daily drill, which simulates the loss of each node, link and device",
-        "The DC uses its local time, and sends an alert if a result is worse than before. The value "
-        "'never' disables the daily drill. To start a drill manually, run `crm cluster drill`.",
+        "The time is the DC's local time. The DC sends an alert if a drill result is worse than before. "
+        "The value 'never' disables the daily drill. To start a drill manually, run `crm cluster drill`.",
     ),
     Setting(
         "concurrent-fencing", "boolean", "true", "Allows several nodes to be fenced at the same time", deprecated=True
@@ -280,7 +280,7 @@ CLUSTER_OPTIONS = (
         Setting(
             "cluster-ipc-limit", "integer", "", "Limits the message backlog of a Pacemaker daemon", deprecated=True
         ),
-        "each connection has its own built-in limit",
+        "each client connection has a built-in limit on its message backlog",
     ),
     Setting("stop-all-resources", "boolean", "false", "Stops all resources in the cluster"),
     Setting(
@@ -304,7 +304,7 @@ CLUSTER_OPTIONS = (
             "pe-error-series-max",
             "integer",
             "-1",
-            "Limits how many scheduler inputs that caused errors Pacemaker saves",
+            "Limits the number of scheduler inputs with errors that Pacemaker saves",
         ),
         _ONE_SERIES,
     ),
@@ -313,7 +313,7 @@ CLUSTER_OPTIONS = (
             "pe-warn-series-max",
             "integer",
             "5000",
-            "Limits how many scheduler inputs that caused warnings Pacemaker saves",
+            "Limits the number of scheduler inputs with warnings that Pacemaker saves",
         ),
         _ONE_SERIES,
     ),

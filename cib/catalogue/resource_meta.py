@@ -14,13 +14,15 @@ RESOURCE_META = (
         "container-attribute-target",
         "string",
         "",
-        "Selects whether a bundled resource uses the node attributes of its container (the default) or its host (host)",
+        "Selects whose node attributes a resource in a bundle uses: the container's by default, or the "
+        "host's if the value is 'host'",
     ),
     Setting(
         "critical",
         "boolean",
         "true",
-        "Allows the cluster to keep this resource running by also moving the resources that it is colocated with",
+        "Allows the cluster to move the resources that this resource is colocated with, if this "
+        "resource would otherwise have to stop",
     ),
     without_effect(
         Setting("description", "string", "", "Holds a free-text comment"),
@@ -45,7 +47,10 @@ RESOURCE_META = (
         words=("stop_start", "stop_only", "block", "stop_unexpected"),
     ),
     Setting(
-        "priority", "score", "0", "Ranks the resource, so that lower priorities stop first if not all resources can run"
+        "priority",
+        "score",
+        "0",
+        "Sets the priority of the resource. If not all resources can run, those with the lowest priority stop first",
     ),
     Setting("remote-addr", "string", "", "Sets the address of the guest node (by default its name)"),
     Setting(

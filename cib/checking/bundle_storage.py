@@ -29,8 +29,8 @@ def _risk(bundle: Element, runtime: Element, hosts: int) -> str:
     writable = [each for each in bundle.iter("storage-mapping") if "ro" not in each.get("options", "").split(",")]
     if not (writable or any(word.startswith(_MOUNT_OPTIONS) for word in runtime.get("options", "").split())):
         return (
-            "the bundle has no writable storage-mapping, so a restarted container is empty and can be promoted. "
-            "Map the data directory to the host"
+            "the bundle has no writable storage-mapping, so a restarted container loses its data and "
+            "may still be promoted. Map the data directory to the host"
         )
     replicas = leading_integer(runtime.get("replicas")) or promoted
     per_host = leading_integer(runtime.get("replicas-per-host")) or 1
@@ -38,14 +38,16 @@ def _risk(bundle: Element, runtime: Element, hosts: int) -> str:
         return ""
     if hosts * per_host > replicas:
         return (
-            f"{hosts} hosts have room for more than replicas={replicas}. A replica that changes hosts starts without "
-            "its data, and is promoted if no other replica can be. Unless the storage is shared, raise replicas or ban "
-            "the bundle from the spare hosts"
+            f"{hosts} hosts have room for more than replicas={replicas}, so a replica can move to "
+            "another host. It starts there without its data, and is promoted if no other replica is "
+            "eligible. Unless the storage is shared, increase 'replicas' or ban the bundle from the "
+            "spare hosts"
         )
     if writable and all(each.get("source-dir-root") for each in writable):
         return (
-            "replicas can swap hosts when the whole cluster restarts. With source-dir-root they then start without "
-            "their data. Unless the storage is shared, run one replica on each host and use source-dir"
+            "replicas can swap hosts when the whole cluster restarts. With source-dir-root, each "
+            "replica has its own directory on its host, so a replica that moved starts without its "
+            "data. Unless the storage is shared, run one replica on each host and use source-dir"
         )
     return ""
 

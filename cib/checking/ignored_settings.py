@@ -12,7 +12,7 @@ from cib.values.validation_reports import Report
 
 _OF_CLUSTER = {name: option.ignored for name, option in OPTION_BY_NAME.items()}
 _OF_RESOURCES = {name: meta.ignored for name, meta in META_BY_NAME.items()}
-_OF_OPERATIONS = dict.fromkeys(NO_DEFAULTS, "set it on each operation instead of in op_defaults")
+_OF_OPERATIONS = dict.fromkeys(NO_DEFAULTS, "set this attribute on each operation instead of in op_defaults")
 _PLACES = (
     ("crm_config/cluster_property_set", _OF_CLUSTER),
     ("resources//meta_attributes", _OF_RESOURCES),

@@ -59,7 +59,7 @@ def _modify_matches(document: Document, request: Request) -> None:
             if not request.multiple:
                 return
     if not done:
-        raise NotFoundError(f"{described(element)} was not found in the matches of {request.xpath}")
+        raise NotFoundError(f"{described(element)} was not found in the elements that match the XPath {request.xpath}")
 
 
 def create(document: Document, request: Request) -> None:
@@ -69,7 +69,7 @@ def create(document: Document, request: Request) -> None:
     """
     element = input_of(request)
     if request.xpath:
-        raise InvalidRequestError("create requires a section and does not accept an XPath")
+        raise InvalidRequestError("the create operation requires a section and does not accept an XPath")
     if element.tag == "cib" or request.section in ("cib", "all"):
         modify(document, request)
         return

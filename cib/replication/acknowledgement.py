@@ -163,6 +163,6 @@ def vote_change_problem(before: Collection[str], after: Collection[str], votes: 
     if len(changed) <= 1:
         return ""
     return (
-        f"quorum votes change one node at a time, but this change affects {', '.join(changed)}. Add or "
-        "remove the nodes in separate steps"
+        "only one voting node can be added or removed at a time, but this change affects "
+        f"{', '.join(changed)}. Add or remove the nodes in separate steps"
     )

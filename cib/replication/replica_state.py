@@ -45,7 +45,7 @@ class ReplicaState:
 
     def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
         assert point.version == parts.document.version, (
-            "the version history must end at the version of the CIB document"
+            "the last entry of the version history must match the CIB's current version"
         )
         self.parts = parts
         self.point = point

@@ -130,7 +130,7 @@ def choose(points: Sequence[HistoryPoint], *, cold_start: bool = False) -> int:
     membership includes one of those nodes, whose history has at least term S. A history with a later term was confirmed
     by a DC that itself chose among a majority, so by induction it contains the change.
     """
-    assert points, "choosing the newest CIB requires at least this node's version history"
+    assert points, "cannot choose the newest CIB from an empty list of candidates"
 
     def rank(index: int) -> tuple[int, Stamp, ConfigurationVersion, CibVersion, str]:
         point = points[index]

@@ -69,7 +69,7 @@ class CostlyExpression(CibError):
     def __init__(self, expression: str) -> None:
         shown = expression if len(expression) <= _SHOWN else f"{expression[:_SHOWN]}…"
         super().__init__(
-            f"the XPath {shown} could take too long: its cost grows faster than the size of the CIB",
+            f"the XPath {shown} could take too long to evaluate on a large CIB",
             (
                 "use a more specific XPath, or first find the exact path with: cibadmin --query --node-path "
                 "--xpath XPATH",

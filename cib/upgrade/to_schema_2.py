@@ -47,8 +47,8 @@ def _permissions(role: Element, lost: list[Report]) -> None:
             new.set("reference", reference)
             if attribute is not None:
                 text = (
-                    f"the restriction to the attribute '{attribute}' is lost, so the permission now applies "
-                    f"to all of '{reference}'"
+                    f"the ACL permission can no longer be restricted to the attribute '{attribute}', so "
+                    f"it now applies to all of '{reference}'"
                 )
                 lost.append(Report("upgrade.dropped", "warning", text, "acl_permission", old.get("id", "")))
         elif (tag := old.get("tag")) is not None:

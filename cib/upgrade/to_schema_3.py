@@ -139,7 +139,9 @@ class _Step:
         if name not in TO_DEFAULTS:
             if value != "-INFINITY":
                 self._told.lost(
-                    pair, f"option {name}={value} is dropped: only -INFINITY has an equivalent, migration-threshold=1"
+                    pair,
+                    f"option {name}={value} is dropped: only the value -INFINITY can be converted (it "
+                    "becomes migration-threshold=1)",
                 )
                 return
             pair.set("value", "1")
@@ -153,7 +155,7 @@ class _Step:
         defaults = self._configuration.find(section)
         holders = _without_rule(defaults.iterchildren("meta_attributes")) if defaults is not None else []
         if defaults is not None and (not holders or new_name in _names(holders[:1])):
-            why = f"already sets {new_name}" if holders else "has no attribute set without a rule"
+            why = f"already sets {new_name}" if holders else "has no unconditional meta_attributes set"
             self._told.lost(
                 pair,
                 f"option {name}={value} is dropped because {section} {why}. To keep the value, run 'crm "

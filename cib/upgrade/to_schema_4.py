@@ -351,7 +351,9 @@ def remove_unsupported(configuration: Element, told: UpgradeReports) -> None:
             )
             _remove(resource, gone)
         elif resource.get("template") in gone:
-            told.lost(resource, f"the resource is dropped with its template '{resource.get('template')}'")
+            told.lost(
+                resource, f"the resource is dropped because its template '{resource.get('template')}' was dropped"
+            )
             _remove(resource, gone)
     for container in list(configuration.iter("rkt")):
         bundle = container.getparent()

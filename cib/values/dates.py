@@ -120,7 +120,7 @@ def _read_week_day(year: int, text: str, start: int) -> tuple[int, int]:
         return _week_day(year, int(text[start : end - 1]), int(text[end - 1])), end
     after = _digits_end(text, end + 1)
     if text[end : end + 1] != "-":
-        raise ValueError("a week date requires a day")
+        raise ValueError("an ISO 8601 week date must include the day of the week, as in 2026-W10-1")
     return _week_day(year, int(text[start:end]), int(text[end + 1 : after])), after
 
 

@@ -135,7 +135,9 @@ class PosixPattern:
             elif point.place is None or anchor_matches(point.place, text[at - 1 : at] if at else "", after):
                 ways = point.ways[1:] if here[2] else point.ways
                 waiting += [((way, at, False), here) for way in reversed(ways)]
-        raise AssertionError("every regular expression match must have a path through the NFA")
+        raise AssertionError(
+            "the regular expression matched, but the match could not be retraced through its state machine"
+        )
 
 
 def _trace_back(

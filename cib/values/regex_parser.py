@@ -166,7 +166,10 @@ class RegexParser:
             low, high = self._bounds() if operator == "{" else _OPERATORS[operator]
             self._stacked += isinstance(tree, Repeat)
             if self._stacked > _STACKED_MAX:
-                raise PatternError(f"the pattern has more than {_STACKED_MAX} stacked repetition operators")
+                raise PatternError(
+                    f"the pattern has more than {_STACKED_MAX} stacked repetition operators (one applied to "
+                    "another, as in 'a**')"
+                )
             tree = Repeat(tree, low, high)
             if size_of(tree) > SIZE_MAX:
                 raise PatternError(f"the pattern expands to more than {SIZE_MAX} characters")

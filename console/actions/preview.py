@@ -81,7 +81,10 @@ def preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview
 def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     reading, notes, trial = snapshot.reading, list[str](), MemoryBackend(snapshot.reading.document)
     if order.action in FENCING_ACTIONS and not snapshot.may_fence(order.name):
-        text = f"your ACL does not allow fencing requests for {order.name}: they need write access to its status"
+        text = (
+            f"your ACL does not allow fencing requests for {order.name}: you need write access to the node's "
+            "status in the CIB"
+        )
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
     simulate_action(kind, trial, order, notes.append)
     if order.action == "node.fence" and snapshot.is_whole and order.name in out_of_reach(reading.document):

@@ -24,11 +24,12 @@ _KIND = Setting("kind", "select", "Mandatory", "how strictly the order is enforc
 _SYMMETRICAL = Setting("symmetrical", "boolean", "true", "stop the resources in reverse order")
 
 _ABOUT_ORDER = (
-    "Resources start in the listed order. Those in parentheses can start in parallel. To order another "
-    "action, write it as in db:promote."
+    "Resources start in the listed order. Those in parentheses can start in parallel. For an action "
+    "other than start, write RESOURCE:ACTION, such as db:promote."
 )
 _ABOUT_COLOCATION = (
-    "With two resources, the first is placed with the second. With more, each is placed with the previous one."
+    "If you list two resources, the first is placed relative to the second. If you list more, each is "
+    "placed relative to the one before it."
 )
 
 

@@ -108,8 +108,8 @@ def _undo_action(found: Documents) -> ActionDefinition:
         raise Failure(exit_codes.NO_SUCH, text)
     if found.masked and found.hidden:
         text = (
-            f"this version changed a password of {', '.join(found.hidden)}, which is only available on "
-            f"{version.kept_by[0]}"
+            f"this configuration version changed a password of {', '.join(found.hidden)}, and the old "
+            f"password is only available on {version.kept_by[0]}"
         )
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Undo the change in the console of that node.",))
 

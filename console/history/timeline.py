@@ -112,7 +112,7 @@ def _without_log(archive: NodeArchive, window: Window, until: float, memory: Fil
 
 def _gaps(archive: NodeArchive, wanted: TimelineFilter, window: Window) -> list[Missing]:
     if wanted.since and window.begins is not None and window.begins - wanted.since > AFTER_S:
-        return [Missing(archive.node, "the log starts at that time", window.begins)]
+        return [Missing(archive.node, "the log has no earlier entries", window.begins)]
     return []
 
 

@@ -194,7 +194,7 @@ def _services(status: ClusterStatus) -> Iterator[str]:
     yield from _family("service_state", "Service status; one sample for each state", states, prefix="pacekeeper_")
     wanted = (each for each in status.services if each.state not in ("off", "unknown"))
     served = (({"service": each.name}, str(int(each.is_served))) for each in wanted)
-    text = "Whether a service is available; absent if it is stopped on request or its state is unknown"
+    text = "Whether a service is available; omitted for services that were stopped on request or whose state is unknown"
     yield from _family("service_served", text, served, prefix="pacekeeper_")
     parts = zip(("admin_epoch", "epoch", "num_updates"), status.summary.state.split("."), strict=False)
     text = "The CIB version on which these metrics are based"
@@ -209,9 +209,14 @@ def _health(snapshot: Snapshot) -> Iterator[str]:
         for each in checks
         for result in RESULTS.values()
     )
-    yield from _family("health_check", "The health checks; one line for each result", results, prefix="pacekeeper_")
+    yield from _family(
+        "health_check",
+        "Health check status; one sample for each check and possible result",
+        results,
+        prefix="pacekeeper_",
+    )
     times = (({"check": each.name}, str(each.checked_at)) for each in checks if each.checked_at)
-    text = "Time at which the oldest data used by a background health check was collected"
+    text = "Timestamp of the oldest data on which the result of a background health check is based"
     yield from _family("health_check_timestamp_seconds", text, times, prefix="pacekeeper_")
     problems = Counter(
         (each.code, RESULTS[each.level], each.node, next(iter(each.resources), ""))

@@ -42,7 +42,7 @@ class NotConfirmed(Exception):
         super().__init__(why)
         self.order, self.why = agreement.order, why
         self.text = {
-            "name": f"to confirm this action, send '{agreement.confirm}' as 'confirm'",
+            "name": f"this action requires confirmation: set the request's 'confirm' field to '{agreement.confirm}'",
             "login": f"this action requires a login within the last {FRESH_LOGIN_S // 60} minutes: log in again",
         }[why]
 

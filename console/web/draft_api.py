@@ -203,7 +203,9 @@ class DraftApi:
         agreement = self._room.order_queue.verify_token(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:
             raise Failure(
-                exit_codes.USAGE, "the 'expect' token does not belong to this draft: request the draft's effects again"
+                exit_codes.USAGE,
+                "the token in the 'expect' field does not belong to this draft: get a new token from "
+                "the draft's 'effects' endpoint",
             )
         if (known := self._room.order_queue.existing_job(agreement)) is not None:
             return _json(known)

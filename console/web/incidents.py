@@ -99,7 +99,7 @@ class IncidentRoutes:
         if sight is None:
             raise Failure(
                 exit_codes.NO_SUCH,
-                "a file has no incidents: use 'crm console REPORT' to view the incidents in a report",
+                "a CIB file has no incidents: to view the incidents in a cluster report, run 'crm console REPORT'",
             )
         if sight.follower.is_part:
             text = "viewing incidents requires read access to the whole CIB"

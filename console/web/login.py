@@ -34,7 +34,8 @@ METRICS = "/metrics"
 _WITHOUT_TLS = (
     "The proxy reports that this page was requested over http://. Passwords would travel unencrypted, "
     "and the browser would discard the session cookie. Configure a certificate on the proxy and use "
-    "https://. A link from 'crm console open' has not been used up by this attempt."
+    "https://. If you opened a single-use login link from 'crm console open', this attempt did not use "
+    "it up."
 )
 
 
@@ -179,7 +180,10 @@ def _refusal(request: Request, refused: Refused | None) -> Response:
     if path.startswith(API) or path == METRICS or refused is not None:
         title = refused.text if refused is not None else "You are not logged in"
         status = 429 if refused is not None and refused.reason == "wait" else 401
-        text = "Log in with a browser, or send user and password (Basic) or a token (Bearer) as Authorization."
+        text = (
+            "Log in with a browser, or send an Authorization header with a user name and password (Basic) "
+            "or an API token (Bearer)."
+        )
         answer = problem(path, status, title, text)
         if refused is not None and refused.wait_s:
             answer.headers["retry-after"] = str(refused.wait_s)

@@ -109,7 +109,7 @@ async def ask_console(
         way = (
             "run 'crm console enable --all' to give all nodes the same keys"
             if is_ours
-            else ("add that cluster's ca.pem to the clusters file")
+            else ("add the other cluster's CA certificate (ca.pem) to its line in the console's 'clusters' file")
         )
         raise UnreachableConsole(node, f"its certificate is not trusted ({error.verify_message}); {way}") from None
     except (OSError, ValueError) as error:

@@ -82,7 +82,14 @@ def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain:
             f"No device can fence {node}. Its resources would not fail over until you confirm that it is powered off"
             for node in waits
         ),
-        *([f"Interrupted: {_some(disturbed)}. Set resource-stickiness to keep services in place"] if disturbed else []),
+        *(
+            [
+                f"These services would be interrupted: {_some(disturbed)}. Set resource-stickiness to keep "
+                "services in place"
+            ]
+            if disturbed
+            else []
+        ),
         *_quorum(now, then),
     )
     level = WRONG if missing else RISK if against else WELL

@@ -240,7 +240,7 @@ class _Parser:
                     self.report("error", where, f"already used on line {other[1]}", device, expected)
             case Script(text=text):
                 if (first := self.first.get(text)) is not None:
-                    risk = "it may run on two nodes" if first != where else "it will be started twice"
+                    risk = "the script may run on two nodes at once" if first != where else "it will be started twice"
                     self.report("warning", where, f"the script is already used on line {first}; {risk}", text)
                 self.first.setdefault(text, where)
 
@@ -300,7 +300,7 @@ def _service_address(word: str, script: str, spec: str, line: int) -> ServiceAdd
         elif device is None and broadcast is None and _DEVICE.fullmatch(part):
             device = part
         else:
-            raise BadResource("neither a device nor a broadcast address", part, ADDRESS_FORM)
+            raise BadResource("neither an interface nor a broadcast address", part, ADDRESS_FORM)
     _check_address(address, prefix, broadcast)
     device, _, label = (device or "").partition(":")
     return ServiceAddress(line, word, script, address, prefix, device or None, label or None, broadcast)
@@ -370,7 +370,7 @@ def _is_ipv6(word: str) -> bool:
 
 def _hint(name: str) -> str:
     if re.fullmatch(r"\d[\d.]*(?:/.*)?", name):
-        return f"a script's name, or a complete IPv4 address: {ADDRESS_FORM}"
+        return f"a script name, or a complete IPv4 address for a virtual IP, in the form {ADDRESS_FORM}"
     if ":" in name:
         return "NAME::ARGUMENT, with two colons"
     return "the name of a script in resource.d or init.d (no path), or an address"

@@ -388,7 +388,7 @@ class ControllerDaemon:
                 self._log.note(effect)
             case SetTimer() | CancelTimer():
                 raise AssertionError(
-                    "requests to set or cancel a timer must be handled by the event pump, not by the daemon"
+                    "a request to set or cancel a timer reached the daemon, but the event loop should have handled it"
                 )
             case _:
                 assert_never(effect)

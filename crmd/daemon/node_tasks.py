@@ -131,7 +131,9 @@ class NodeTasks:
     async def _output_chunk(self, key: int, offset: int) -> Output | Failed:
         if key not in self._commands:
             return Failed(
-                0, exit_codes.NO_SUCH, "the cluster membership changed, and the node has no result for the command"
+                0,
+                exit_codes.NO_SUCH,
+                "the result of the remote command is not available, because the cluster membership changed",
             )
         try:
             ran = await asyncio.shield(self._commands[key])

@@ -111,7 +111,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         """Deliver the messages that were already received, then report the disconnection."""
         reason = describe_connection_error(exc) if exc is not None else "the peer closed the connection"
         if not self._has_received:  # In TLS 1.3, this is how a client learns that its certificate was rejected.
-            reason += " (it sent nothing and may have rejected the certificate; check its clock and its log)"
+            reason += " (the peer sent nothing and may have rejected the certificate; check the peer's clock and log)"
         self._lost = self._lost or reason
         self._deliver()
 

@@ -71,8 +71,8 @@ PATIENCE_TIMER = Timer(TimerOwner.DC, "patience")
 PATIENCE_MS = 500
 """How long to wait for operations in flight before scheduling around them. Most operations finish sooner."""
 _UNANSWERED_PROBE = (
-    "; the state of {0} on {1} is unknown, so it is treated as active there, and as active on multiple "
-    "nodes if it also runs elsewhere"
+    "; the state of {0} on {1} is unknown, so it is treated as active there. If the resource also runs "
+    "elsewhere, it counts as active on multiple nodes"
 )
 
 
@@ -189,7 +189,10 @@ class Execution:
         """
         names = dict.fromkeys(one.resource for one in sorted(self._excluded))
         return (
-            (f"; deferred, with their related resources, until pending operations finish: {', '.join(names)}")
+            (
+                "; actions for these resources and related ones are deferred until pending operations "
+                f"finish: {', '.join(names)}"
+            )
             if names
             else ""
         )
@@ -252,7 +255,9 @@ class Execution:
 
     def prepare(self, graph: Graph) -> int:
         """Create a transition for `graph`, alongside any unfinished ones, and return its number of actions."""
-        assert self.all_busy_excluded, "the new transition does not account for an operation in flight"
+        assert self.all_busy_excluded, (
+            "a new transition must exclude all resources that still have an operation in progress"
+        )
         self._older = self._open
         self.number += 1
         limit = self._cib.options().node_action_limit

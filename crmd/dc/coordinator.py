@@ -667,8 +667,8 @@ class Coordinator:
             if requests := self._cib.clear_marks(name for name in probed if name not in going):
                 self._outbox.write(
                     Upkeep(
-                        "delete the attributes that record leftover resources or another cluster manager on "
-                        "probed nodes"
+                        "delete the node attributes that warn of resources left running or of another "
+                        "cluster manager, now that the nodes have been probed"
                     ),
                     requests,
                     force=True,

@@ -215,7 +215,14 @@ class FencingRequests:
             self.fenced[entry.target] = incarnation
             self._outbox.put(ToHeartbeat(KnownDown(entry.target, incarnation)))
         if requests := self._cib.clear_marks((entry.target,)):
-            self._outbox.write(Upkeep("clear the marks of a fenced node"), requests, force=True)
+            self._outbox.write(
+                Upkeep(
+                    "delete a fenced node's attributes that warn of resources left running or of another "
+                    "cluster manager"
+                ),
+                requests,
+                force=True,
+            )
         if self._cib.has_migration_targets_to_probe(entry.target):
             self._transitions.abort(f"resources that were migrating from {entry.target} must be probed", now)
         down = self._routes.mark_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)

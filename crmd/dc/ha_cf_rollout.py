@@ -134,6 +134,6 @@ def _missing_keys(answers: dict[str, FilesTaken]) -> list[str]:
         without = [other for other, theirs in keys.items() if not accepts(theirs, own)]
         if without:
             problems.append(
-                f"{name} would use key {own.sealing} in authkeys, which would be missing on {', '.join(without)}"
+                f"{name} would use key {own.sealing} in authkeys, but that key would be missing on {', '.join(without)}"
             )
     return problems

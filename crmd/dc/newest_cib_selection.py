@@ -23,7 +23,9 @@ def chosen_member(candidates: list[JoinMember], me: str) -> JoinMember:
 
 
 def _point(entry: JoinMember) -> HistoryPoint:
-    assert entry.request is not None, "a node whose CIB may be chosen as the newest must have sent a join request"
+    assert entry.request is not None, (
+        "a node must send a join request before the DC can compare its CIB with those of the other nodes"
+    )
     return entry.request.point
 
 

@@ -168,7 +168,7 @@ class Election:
         """
         if round_ > self._round:
             self._round = round_
-            self._outbox.put(RoundBegan(round_, "received a join offer for a later DC election round"))
+            self._outbox.put(RoundBegan(round_, "a DC that won a later election round invited this node to join"))
         self._end()
 
     def peer(self, node: str, up: bool, now: Milliseconds) -> None:

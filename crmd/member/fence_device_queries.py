@@ -75,7 +75,9 @@ class DeviceQueries:
     def executor_gone(self) -> None:
         """Fail all fence device queries, because lrmd has died and their agents with it."""
         for entry in list(self._open):
-            self._fail(entry, exit_codes.TRY_AGAIN, f"lrmd on {self._me} ended during the query. Try again.")
+            self._fail(
+                entry, exit_codes.TRY_AGAIN, f"lrmd on {self._me} exited during the fence device query. Try again."
+            )
 
     def _run(self, entry: _Open, orders: list[RunAgent]) -> None:
         if self._resets and any(order.action != "metadata" for order in (*entry.running.values(), *orders)):

@@ -217,8 +217,8 @@ class LocalStop:
             reason = f"{', '.join(failed)} could not be stopped, but must not keep running on this node"
             if self._refused.issuperset(failed):
                 reason = (
-                    f"lrmd rejected the stop of {', '.join(failed)}. Check its log for whether it stopped "
-                    "the resources itself"
+                    f"lrmd rejected the stop of {', '.join(failed)}. It may have stopped the resources "
+                    "on its own: check the lrmd log"
                 )
             self._outbox.note("critical", "node.stop_failed", reason)
             self._outbox.put(ToHeartbeat(Reset(reason)))

@@ -58,9 +58,9 @@ def passive_notice(marks: Mapping[str, Mapping[str, str]]) -> str:
     if all(ENGINE in mark for mark in marks.values()):
         return (
             f"A change of the cluster stack has separated {listed} from this node, so nothing is "
-            "started, stopped or fenced. Run 'crm cluster engine ENGINE' with the same ENGINE on both "
-            "sides. Only if you have verified that a node is powered off, run 'stonith_admin "
-            "--confirm=NODE'."
+            "started, stopped or fenced. To reconnect the nodes, run 'crm cluster engine ENGINE' in "
+            "both partitions, with the same stack as ENGINE. Only if you have verified that a node is "
+            "powered off, run 'stonith_admin --confirm=NODE'."
         )
     return (
         f"Another cluster manager still runs on {listed}, so nothing is started, stopped or fenced. Run "

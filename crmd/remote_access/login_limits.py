@@ -61,7 +61,7 @@ class AddressLimits:
             if count >= OF_ONE_USER_MAX:
                 return f"this user has reached the limit of {count} connections"
             if limited >= CONNECTIONS_MAX - UNAUTHENTICATED_MAX:
-                return f"{limited} connections are open, and the rest are reserved for hacluster"
+                return f"{limited} connections are open, and the remaining connection slots are reserved for hacluster"
         self._known[user] += 1
         return ""
 

@@ -27,7 +27,8 @@ def member_context(config: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     remedy = (
-        "run 'crm cluster add --remote NAME' to create it, or 'crm cluster check' to see how to copy it to this node"
+        "run 'crm cluster add --remote NAME' to create the certificate, or 'crm cluster check' to see "
+        "how to copy it to this node"
     )
     return _loaded(context, config / DIRECTORY / MEMBER, remedy)
 

@@ -91,7 +91,10 @@ class UserQuotas:
         if not seat.trusted and len(own) >= self._of_one_max:
             full, text = own, f"this user has reached the limit of {len(own)} connections"
         elif not seat.trusted and len(limited) >= self._of_limited_max:
-            full, text = limited, f"{len(limited)} connections are open, and the rest are reserved for root"
+            full, text = (
+                limited,
+                (f"{len(limited)} connections are open, and the remaining connection slots are reserved for root"),
+            )
         elif len(self._seats) >= self._max:
             full, text = list(self._seats), f"the controller has reached its limit of {len(self._seats)} connections"
         else:

@@ -105,7 +105,7 @@ class _Caller:
         for each in _BUNDLES(section) if section is not None else ():
             if each.get("id") == name and any(f"{name}-{tag_of(part)}-{number}" in known for part in elements(each)):
                 return each
-        raise _Forbidden(f"change anything: {self.machine} has no such container")
+        raise _Forbidden(f"change anything, because their container is not known on {self.machine}")
 
     def _known_there(self) -> set[str]:
         states = _nodes(self.document, "status", self.machine)
@@ -133,7 +133,10 @@ def _permitted(request: ClientRequest, asker: _Caller) -> ClientRequest | Failed
             return request
         case AskClusterState() | AskMessaging() | AskOutline() | AskDisks() | ListDivergences():
             return request
-    raise _Forbidden("make this request (they can only read, set attributes and clean up their own node)")
+    raise _Forbidden(
+        "make this request (they can only read the cluster state, set node attributes and clean up "
+        "resources on their own node)"
+    )
 
 
 def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
@@ -145,7 +148,10 @@ def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
             raise _Forbidden("change permanent attributes of other nodes")
         # An nvpair's ID is built from its set's name and its own, so it could collide with a certificate's.
         if name.lower().endswith(CERTIFICATE) or request.set_name:
-            raise _Forbidden("change a certificate, or specify the attribute set of a permanent node attribute")
+            raise _Forbidden(
+                "change a node's certificate attribute, or choose the attribute set in which a permanent "
+                "node attribute is stored"
+            )
     if (_STEERING.fullmatch(name) or request.node == asker.bundle) and request.node != asker.node():
         raise _Forbidden(f"change the attribute {name} of other nodes")
     names = _names(asker.document, request) if request.value is not None else []
@@ -164,7 +170,10 @@ def _replication(change: Request, asker: _Caller) -> Request:
     set_id = given.get("id", "")
     is_own = name.endswith(REPLICATION) and _NAME.fullmatch(name) and asker.has(name.removesuffix(REPLICATION))
     if not is_own or len(value) > VALUE_MAX:
-        raise _Forbidden(f"change any cluster property except RESOURCE{REPLICATION} for one of their own resources")
+        raise _Forbidden(
+            f"change cluster properties (the only exception is RESOURCE{REPLICATION}, which holds the "
+            "replication state of one of their own resources)"
+        )
     section = asker.document.section("crm_config")
     present = _PROPERTIES(section) if section is not None else []
     if same := [each for each in present if each.get("name") == name]:

@@ -127,7 +127,7 @@ class ToolRequests:
         """Handle a client's request locally, or forward it to the responsible node."""
         request, user = self._by_name(event.request), event.user
         if len(self._open) >= OPEN_MAX:
-            text = "too many requests are open, try again later"
+            text = "too many requests are pending, try again later"
             self._outbox.put(ToClient(event.client, Failed(request.id, exit_codes.TIMEOUT, text)))
             return
         number = self.next_number()

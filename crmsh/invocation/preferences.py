@@ -35,7 +35,9 @@ _BOOLEAN = ("yes", "no")
 PREFERENCES = {
     "editor": Preference("core.editor", "", (), "editor for 'configure edit' (default: $EDITOR, or vi)"),
     "pager": Preference("core.pager", "", (), "pager for long output (default: $PAGER, or less)"),
-    "user": Preference("core.user", "", (), "user whose ACLs apply (for root and hacluster only)"),
+    "user": Preference(
+        "core.user", "", (), "run commands with this user's ACL permissions (only root and hacluster can do this)"
+    ),
     "output": Preference(
         "color.style", "color", ("plain", "color", "color-always", "uppercase"), "highlighting style of the output"
     ),
@@ -68,7 +70,7 @@ PREFERENCES = {
         "core.manage_children",
         "ask",
         ("ask", "always", "never"),
-        "whether to remove members' meta attributes that conflict with their group's",
+        "whether to remove a group member's meta attribute if it conflicts with the value set on the group",
     ),
     "obscure-pattern": Preference(
         "core.obscure_pattern", "", (), "patterns of parameter names whose values are masked, such as 'passw* | ip'"

@@ -44,7 +44,7 @@ COMMON = (
     Option("output-as", ("--output-as",), "", REQUIRED, "FORMAT", section=_GENERAL),
     Option("output-to", ("--output-to",), "write the output to FILE (- is standard output)", REQUIRED, "FILE",
            section=_GENERAL),
-    Option("verbose", ("-V", "--verbose"), "accepted for compatibility; see the daemon log for details",
+    Option("verbose", ("-V", "--verbose"), "accepted only for compatibility; detailed messages are in the daemon log",
            section=_GENERAL),
     Option("version", ("-$", "--version"), "print the version", section=_GENERAL),
     Option("help", ("-?", "--help", "--help-all"), "show this help", section=_GENERAL),

@@ -286,7 +286,8 @@ LEVEL = Level(
                 example="op monitor web not_running done alpha"),
         Command("run", run, "run [scores] [utilization]", "show what the cluster would do", arguments=(_SHOWN,),
                 repeat=True, example="run scores"),
-        Command("simulate", simulate, "simulate [scores] [utilization]", "show each action and the resulting status",
+        Command("simulate", simulate, "simulate [scores] [utilization]",
+                "simulate the cluster's response, and show each action and the resulting status",
                 arguments=(_SHOWN,), repeat=True, example="simulate"),
     ),
 )  # fmt: skip

@@ -156,7 +156,10 @@ def _print_migration_summary(session: ShellSession, theirs: PacemakerCluster) ->
     doubts = [each.sentence() for each in (*reports, *check_units(root))]
     doubts += [*cib_secrets.missing(theirs.document, theirs.secrets), *theirs.settings.left]
     of_votes = () if theirs.keeps_corosync else theirs.corosync.of_votes
-    doubts += [f"corosync.conf: {name} is not migrated: each node has one vote" for name in of_votes]
+    doubts += [
+        f"corosync.conf: {name} is not migrated, because Pacekeeper gives each node exactly one vote"
+        for name in of_votes
+    ]
     for sentence in doubts:
         session.warning(sentence)
     session.out(_DIFFERENT_ON_COROSYNC if theirs.keeps_corosync else _DIFFERENT)
@@ -184,7 +187,7 @@ def _roll_back(session: ShellSession) -> None:
         )
     wait_until_idle(session)
     # Check again: every node that is still a member after the mark was written has received it.
-    _check_rollback(session, "it keeps running in maintenance mode")
+    _check_rollback(session, "Pacekeeper keeps running in maintenance mode")
     ours = Document.from_bytes(session.backend.read())
     if requests := ticket_transfer.merge_requests(ticket_transfer.status_with_marks(ticket_transfer.marks(ours))):
         session.backend.apply(requests)

@@ -77,9 +77,12 @@ def roll_back(session: ShellSession) -> None:
     members = list(session.backend.client().state().members)
     busy = [name for name in members if running_on(cib, name)]
     if others := [name for name in busy if name != here]:
-        text = f"resources are running on {', '.join(others)}, and Heartbeat would also start them on this node"
+        text = (
+            f"resources are running on {', '.join(others)}, and after the rollback Heartbeat would also "
+            "start them on this node"
+        )
         what = (
-            ("first move them all to one node with 'crm resource move'")
+            ("first move all resources to one node with 'crm resource move'")
             if here in busy
             else f"roll back {others[0]} first"
         )

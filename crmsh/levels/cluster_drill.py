@@ -62,13 +62,13 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):
         session.warning(
-            f"drill: {_ACCEPT} '{name}' has no effect, because the forecast has no such single loss of a "
-            "node, link or device"
+            f"drill: {_ACCEPT} '{name}' has no effect, because it does not match any single node, link "
+            "or device failure that the drill simulated"
         )
     if wrong := [each.title for each in losses if each.level == WRONG and each.title not in accepted]:
         options = (word for title in (*sorted(accepted), *wrong) for word in (_ACCEPT, title))
         command = shlex.join(["crm", "cluster", "drill", *arguments, *options])
-        hint = f"To accept these risks and get exit code 1 only for other losses, run: {command}"
+        hint = f"To accept these risks, so that they no longer cause exit code 1, run: {command}"
         raise CommandError(
             f"not every service would survive the loss of {abbreviated_list(wrong)}", () if named else (hint,)
         )
@@ -85,7 +85,8 @@ def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
         value = value if has_value else next(words, "")
         if not value.strip() or value.startswith("-"):
             raise CommandError(
-                f"drill: {_ACCEPT} needs a loss from the first column of the drill's output, such as 'link eth0'"
+                f"drill: {_ACCEPT} needs the name of a simulated failure, such as 'link eth0'. The names "
+                "are in the first column of the drill's output"
             )
         accepted.add(value)
     return accepted, others

@@ -199,7 +199,9 @@ def _preview(
             f"ha.cf will contain these nodes and links (UDP port {config.udpport}), and deadtime {deadtime_s(corosync)}"
         )
         for name in corosync.of_votes:
-            session.warning(f"corosync.conf: {name} is not migrated: each node has one vote")
+            session.warning(
+                f"corosync.conf: {name} is not migrated, because the native stack gives each node exactly one vote"
+            )
         return RingFiles()
     ids = stack_config_conversion.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
@@ -207,7 +209,10 @@ def _preview(
     for member, number in ids.items():
         session.out(f"{member}: id {number}, {', '.join(addresses[member])}")
     ports = f"one UDP port per link, starting at {PORT_DEFAULT}"
-    session.out(f"Corosync will use these nodes and links ({ports}), token {config.deadtime}, and a new key")
+    session.out(
+        f"Corosync will use these nodes and links ({ports}), a token timeout of {config.deadtime} ms, and a "
+        "new authentication key"
+    )
     return RingFiles(text.encode(), os.urandom(KEY_BYTES))
 
 
@@ -237,7 +242,8 @@ def _resume_change(
     away = [name for name in voters(document) if name not in here]
     stays = status is not None and status.engine == wanted
     session.info(
-        f"a change of the cluster stack is incomplete: {wanted} {'runs' if stays else 'will run'} on {', '.join(here)}"
+        "resuming an interrupted change of the cluster stack: the nodes in this partition "
+        f"({', '.join(here)}) {'already use' if stays else 'will switch to'} the {wanted} stack"
     )
     if not stays:
         _refuse(list(_outside_maintenance(document)))
@@ -334,8 +340,8 @@ def _run_step(session: ShellSession, step: str, wanted: Engine, directories: Nod
             document = stored_document(directories)
             if not (_marked_nodes(document) and cluster_options(document).maintenance_mode):
                 raise CommandError(
-                    "this node was not switched, because its stored CIB does not record a stack change "
-                    "in maintenance mode"
+                    "this node's cluster stack was not changed: its saved CIB must show that a stack "
+                    "change is in progress and that maintenance mode is on"
                 )
             cluster_stack_switch.switch(wanted, directories)
         case "forget":

@@ -68,7 +68,7 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     loss = loss_of(session.backend.read(), target)
     against = list(loss.unwanted)
     if target == own_name(session.backend):
-        against.insert(0, "you are running this command on that node, so you would not see the result")
+        against.insert(0, "you are running this command on the node to be reset, so you would not see the result")
     if target in found.out_of_reach or not _is_reached(found, target):
         against.insert(0, f"no fence device responded for {target}")
     session.out(

@@ -211,7 +211,10 @@ def _parse_arguments(arguments: list[str]) -> _InitOptions:
     if wishes.nodes and wishes.links:
         raise CommandError(f"init: -i cannot be used with {_NODE}, whose addresses select the networks")
     if wishes.minutes and (wishes.nodes or wishes.if_needed):
-        raise CommandError(f"init: {VALID} cannot be used with {_NODE} or {IF_NEEDED}, which create no invitation")
+        raise CommandError(
+            f"init: {VALID} cannot be used with {_NODE} or {IF_NEEDED}: it sets the lifetime of a join "
+            "token, and those options create no token"
+        )
     return wishes
 
 

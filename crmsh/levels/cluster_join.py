@@ -94,7 +94,10 @@ def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
     if found:  # forced despite problems: the certificate authority may be lost
         ca_distribution.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
     if any(node.uname == name and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document)):
-        session.info(f"{name} already has a certificate, which stays valid until a machine joins with this token")
+        session.info(
+            f"{name} already has a certificate, which stays valid until a machine uses the new token to join "
+            "under that name"
+        )
 
 
 def _name(word: str) -> str:
@@ -177,10 +180,13 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
     try:
         if aside := claim():
             names = f"{len(aside)} commands, such as {aside[0].name}, now run Pacekeeper's tools"
-            session.info(f"{names}; the other packages' versions were renamed ({aside[0]}.distrib)")
+            session.info(
+                f"{names}; the original commands from other packages were renamed (for example to {aside[0]}.distrib)"
+            )
     except InstallError as error:
         session.warning(
-            f"{error}: until 'pacekeeper place' succeeds, programs may call the tools of another cluster manager"
+            f"{error}. Run 'pacekeeper place' to install Pacekeeper's commands. Until then, programs may "
+            "call the tools of another cluster manager"
         )
     if not (remoted_control.enable(wanted=True) if is_remote else node_service_control.enable()):
         command = "crm cluster start" if is_remote else "heartbeat start"
@@ -218,7 +224,7 @@ def join(session: ShellSession, arguments: list[str]) -> None:
         examined = examine(inviting, token, session.info)
         welcome, offer = examined.welcome, examined.welcome.remote
         if standby and not welcome.voters:
-            text = f"the version on {welcome.machine.name} does not support --standby"
+            text = f"the Pacekeeper version on {welcome.machine.name} does not support --standby"
             raise CommandError(f"{nothing}: {text}. Run 'crm cluster add' on an upgraded node")
         found = [*examined.findings, *_check_node_type(offer, nothing), *corosync_conflicts(welcome.engine)]
         refuse_findings(session, found, nothing)
@@ -252,7 +258,9 @@ def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str,
         words, line = words or [command[1]], command[2]
     token = _token(line, f"{place}: ")
     if not words:
-        raise CommandError(f"{place}: the line has only a token: add the inviting node's address to the command")
+        raise CommandError(
+            f"{place}: found a join token but no address: add the inviting node's address to the command"
+        )
     return parse_endpoint(words[0]), token
 
 
@@ -262,7 +270,10 @@ def _require_membership(session: ShellSession, where: tuple[str, int], token: Jo
     if is_used_token(directories, token) and (setup.state == "remote" or setup.node in setup.nodes):
         return
     if session.dry_run:
-        raise CommandError("--dry-run: confirming this node's membership would use up the token")
+        raise CommandError(
+            "--dry-run: cannot check that this node belongs to the inviting cluster, because the check "
+            "would use up the token"
+        )
     with _connected(where, token, f"cannot confirm that {setup.node} belongs to the inviting cluster") as inviting:
         confirm_membership(inviting, token, directories)
     remember_token(directories, token)
@@ -321,14 +332,17 @@ def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
     if offer is None:
         if is_remote_machine(directories.config):
             raise CommandError(
-                f"{nothing}: it is a remote node, but the token is for a member: run 'crm cluster leave' first"
+                f"{nothing}: this machine is a remote node, but the token is for a full cluster member. "
+                "Run 'crm cluster leave' first"
             )
         return []
     if has_cluster():
         way_out = (
             f"run 'crm cluster leave' first, or remove {directories.config / HA_CF} if that cluster no longer exists"
         )
-        raise CommandError(f"{nothing}: it is a member of a cluster, but the token is for a remote node: {way_out}")
+        raise CommandError(
+            f"{nothing}: this machine is a member of a cluster, but the token is for a remote node: {way_out}"
+        )
     return [] if remoted_control.process(directories) else list(remote_port_conflicts(offer.port))
 
 
@@ -336,7 +350,10 @@ def _join_as_remote(
     session: ShellSession, inviting: InviterConnection, offer: RemoteOffer, entrance: JoinFiles, standby: bool
 ) -> None:
     can_prompt(session)
-    text = "this machine is already a remote node. Installing the new certificate stops it and moves its resources away"
+    text = (
+        "this machine is already a remote node. Installing the new certificate stops the remote node and "
+        "moves its resources away"
+    )
     if remoted_control.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Continue?"):
         raise CommandError(f"{text}. Nothing was changed: confirm at the prompt, or use -y")
     join_as_remote(inviting, offer, entrance, session.info, standby)

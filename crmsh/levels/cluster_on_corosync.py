@@ -65,7 +65,10 @@ def timing(session: ShellSession, arguments: list[str]) -> None:
         case ["set", word]:
             _set_token(session, _token(word))
         case _:
-            text = "timing is not measured with the Corosync stack: expected set TOKEN, as in 'set 5s'"
+            text = (
+                "timing is not measured with the Corosync stack. You can only show or set the token "
+                "timeout, as in 'crm cluster timing set 5s'"
+            )
             raise CommandError(f"timing: '{' '.join(arguments)}': {text}", rc=exit_codes.USAGE)
 
 
@@ -92,7 +95,10 @@ def _print_timeouts(session: ShellSession, rollout: Rollout) -> None:
         more_ms = timeouts.coefficient_ms(rollout.root)
         if more_ms and len(node_list.listed(rollout.root)) > 2:
             session.info(f"Corosync adds {more_ms}ms to the configured token timeout for each node beyond two")
-    session.info("to change the timeout, run 'crm cluster timing set TOKEN'; Corosync logs pauses that approach it")
+    session.info(
+        "to change the token timeout, run 'crm cluster timing set TOKEN' with a time such as 5s. Corosync "
+        "logs a warning when it pauses for almost that long"
+    )
 
 
 def _set_token(session: ShellSession, token_ms: int) -> None:
@@ -104,7 +110,9 @@ def _set_token(session: ShellSession, token_ms: int) -> None:
         )
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
     if config is not None and config.watchdog and (old := rollout.with_fixed_watchdog):
-        text = f"timing: the version on {', '.join(old)} or on the DC cannot change the watchdog timeout"
+        text = (
+            f"timing: the Pacekeeper version on {', '.join(old)} or on the DC is too old to change the watchdog timeout"
+        )
         raise CommandError(text, ("  Upgrade all nodes first.",))
     rollout.change(lambda text: timeouts.with_token(text, token_ms), trial=session.dry_run)
     verb = "would use" if session.dry_run else "now use"

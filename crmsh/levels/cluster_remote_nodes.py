@@ -72,7 +72,7 @@ def report_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> No
         setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
         session.info(
             f"this machine becomes the guest node {offer.node} of {cluster} when you add '{setting}' to "
-            "the resource that runs it"
+            "the resource that runs this virtual machine"
         )
         return
     until = time.monotonic() + CONNECTED_S
@@ -108,7 +108,7 @@ def remove_remote_node(session: ShellSession, name: str, force: bool) -> None:
         edit(session.backend, partial(_stop_connection, name=name), force)
         wait_until_idle(session)
         if not force and (holders := active_nodes(session.read_cib(), name)):
-            text = f"the connection to {name} did not stop on {holders[0]}: run 'crm status' for the reason"
+            text = f"the connection resource of {name} did not stop on {holders[0]}: run 'crm status' for the reason"
             raise CommandError(f"{text}, or use -F to remove the node anyway")
     if known is not None:
         edit(session.backend, partial(_disconnect, name=name, launcher=known.launcher), force)

@@ -58,7 +58,8 @@ def _deadtime(word: str) -> int:
         deadtime_ms = 0
     if deadtime_ms < DEADTIME_MS_LEAST:
         text = (
-            f"timing: '{word}': expected a deadtime as in ha.cf, such as 300ms or 10, of {DEADTIME_MS_LEAST}ms or more"
+            f"timing: '{word}': expected a deadtime of {DEADTIME_MS_LEAST}ms or more, written as in "
+            "ha.cf, such as 300ms or 10 (seconds)"
         )
         raise CommandError(text, rc=exit_codes.USAGE)
     return deadtime_ms
@@ -130,8 +131,8 @@ def _set(session: ShellSession, given_ms: int | None) -> None:
     is_shorter = deadtime_ms < max(times.deadtime_ms for times in nodes.values())
     if (given_ms is None or (is_shorter and not session.force)) and missing_ms(nodes):
         text = (
-            "timing: not every node has measured for an hour: run 'crm cluster timing' to start measuring "
-            "or see the progress"
+            "timing: some nodes have less than one hour of heartbeat measurements: run 'crm cluster "
+            "timing' to start measuring or see the progress"
         )
         raise CommandError(text, ("to set a value without measurements, run 'crm -F cluster timing set DEADTIME'",))
     if is_shorter and deadtime_ms < proposal.deadtime_ms and not session.force:

@@ -187,7 +187,7 @@ LEVEL = Level(
                 "load configuration objects from a file", minimum=1, maximum=3,
                 arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),
         Command("apply", configure_apply.apply, "apply [--check] [--wait] [--rollback] [OPTION…] {FILE|URL|-}",
-                "make the configuration equal to a file", minimum=1, arguments=("file",), repeat=True,
+                "change the configuration to match a file", minimum=1, arguments=("file",), repeat=True,
                 example="apply --check site.crm"),
         Command("import", configure_import.import_files, "import [NODE=]FILE…",
                 "import a keepalived configuration or cman's cluster.conf", minimum=1, arguments=("file",), repeat=True,

@@ -206,7 +206,12 @@ class _ApplyRun:
         """Report the actions, outages and new risks that a change would cause."""
         try_change(self._backend, change, force=self._session.force)
         if change.base.find("status/node_state") is None:
-            self._warn(["no effects were predicted, because the CIB has no status. Save it with 'cibadmin --query'"])
+            self._warn(
+                [
+                    "no effects were predicted, because the CIB has no status. To save a CIB that includes the "
+                    "status, use 'cibadmin --query'"
+                ]
+            )
             return
         report, now, stages = self.report, int(time.time()), [change.cib]
         if self._given.has("stop-removed") and (running := removals_of(change).running):
@@ -248,7 +253,11 @@ class _ApplyRun:
             raise CommandError(text, details)
         unrelated = {each.resource for each in down_resources(Document.of(before.data))} - set(touched_names(change))
         if not problems and all(each.resource in unrelated for each in self.report.down):
-            raise CommandError(f"{text}. The change was not rolled back, because they were already down", details)
+            raise CommandError(
+                f"{text}. The change was not rolled back, because those services were already down before it "
+                "was applied",
+                details,
+            )
         self._session.error(text, details)
         self._roll_back(change)
 

@@ -147,7 +147,7 @@ def _find_token(users: RemoteUsers, name: str) -> str:
     found = [digest for digest in users.tokens if digest.startswith(name.lower())]
     if len(found) != 1:
         what = "more than one token begins" if found else "no token begins"
-        raise CommandError(f"{what} with '{name}': 'crm console token' lists them")
+        raise CommandError(f"{what} with '{name}': run 'crm console token' to list the tokens")
     return found[0]
 
 

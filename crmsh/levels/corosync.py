@@ -132,7 +132,10 @@ def set_value(session: ShellSession, arguments: list[str]) -> None:
         near = did_you_mean(top, _SECTIONS) or f"; valid sections: {', '.join(_SECTIONS)}"
         raise CommandError(f"set: corosync.conf has no section '{top}'{near}")
     if rest and not (value and rest[0].isascii() and rest[0].isdecimal() and len(rest[0]) < 9):
-        raise CommandError(f"set: '{rest[0]}': expected a value followed by a section index, counted from 0")
+        raise CommandError(
+            f"set: '{rest[0]}': expected a value followed by a section index (0 selects the first of several "
+            "sections with the same name)"
+        )
     index = int(rest[0]) if rest else None
     _change(session, lambda text: with_value(text, path, value, index) if value else without_value(text, path))
 

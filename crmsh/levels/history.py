@@ -24,7 +24,7 @@ LEVEL = Level(
     summary="examine logs, incidents and past transitions",
     commands=commands(
         Command("source", history_filters.source, "source [live|FILE|DIRECTORY]",
-                "select this node's history or a report", maximum=1, arguments=("live", "file"),
+                "select the history source: this node or a saved report", maximum=1, arguments=("live", "file"),
                 example="source /tmp/outage.tar.bz2"),
         Command("limit", history_filters.limit, "limit [FROM [TO]]", "set the time range", aliases=("timeframe",),
                 maximum=2, arguments=("now|today|yesterday|1h|2h|12h|1d", "now|today"),

@@ -56,7 +56,7 @@ def _rotate_remote_authority(session: ShellSession, option: str) -> None:
         raise CommandError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
     for name in left_out.members:
         text = f"{name} is offline and can no longer connect to remote nodes: remove {config / DIRECTORY} on it"
-        session.warning(f"{text} before you start it, so that it fetches the new certificate authority")
+        session.warning(f"{text} before you start that node, so that it fetches the new CA certificate")
     for name in left_out.machines:
         text = f"{name} trusts only the old certificate authority, so the cluster cannot reconnect to it"
         session.warning(

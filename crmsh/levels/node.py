@@ -264,10 +264,14 @@ def _check_new(session: ShellSession, names: list[str]) -> None:
     if not absent:
         return
     text = (
-        f"{absent} is not in the cluster yet: start heartbeat there first (same authkeys, all nodes listed); "
-        "it joins without a vote, and 'crm node add' then gives it one"
+        f"{absent} is not in the cluster yet: start heartbeat there first, with the same authkeys file "
+        "and with all nodes listed in ha.cf. The node joins without a quorum vote. Then run 'crm node "
+        "add' to give it one"
     )
-    risk = "If added now, the node is considered lost: it is fenced if fencing is enabled, and changes may need --force"
+    risk = (
+        "If added now, the node is considered lost: it is fenced if fencing is enabled, and configuration "
+        "changes may need --force"
+    )
     if not session.force:
         raise CommandError(text, (f"{risk} (--force adds it anyway)",))
     session.warning(f"{text}. {risk}")

@@ -89,7 +89,7 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
         raise CommandError("nothing was removed: confirm at the prompt, or use -y")
     for name in unfinished:
-        session.info(f"{name} has no vote, but its removal is not complete")
+        session.info(f"{name} was only partly removed: it has already lost its quorum vote")
         if not session.dry_run and name in session.backend.client().state().members:
             _make_leave(session, name)
         _remove_traces(session, name)
@@ -180,7 +180,10 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
         if not session.dry_run:
             _stop(session, name, ha_cf, force)
         elif session.backend.live and not is_member:
-            session.warning(f"the real command first stops {name} over ssh. The dry run has not checked that it can.")
+            session.warning(
+                f"without --dry-run, this command first stops {name} over ssh. The dry run has not checked "
+                "that this step would succeed."
+            )
         edit(session.backend, partial(remove_node, name=name), force)
     if not session.dry_run:
         session.info(f"{name} is stopped and no longer has a vote")
@@ -288,7 +291,7 @@ def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, fo
     if node_is_online(session.read_cib(), name):
         raise CommandError(f"{text} and is still a member: run 'heartbeat stop' on it, then remove it")
     if not force:
-        ways = "if it is running, run 'crm cluster leave' on it; if it no longer exists, use --force"
+        ways = "if the node is running, run 'crm cluster leave' on it; if it no longer exists, use --force"
         raise CommandError(f"{text}; it was not removed: {ways}")
     session.warning(
         f"{text}. Make sure that it is powered off, because the cluster may start its resources "

@@ -172,7 +172,7 @@ def ask_secret(what: str) -> str:
         return sys.stdin.readline().rstrip("\n")
     secret = getpass(f"{what}: ")
     if getpass("Again: ") != secret:
-        raise CommandError("the two entries do not match: nothing was changed")
+        raise CommandError("the two values that you typed do not match: nothing was changed")
     return secret
 
 

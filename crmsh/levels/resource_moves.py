@@ -89,12 +89,15 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
         raise CommandError(f"'{settled.resource}' was not moved{aim}: {where}; the constraint was removed")
     if settled.is_preferred:
         session.info(
-            f"{where}; the ban was replaced with a preference for that location, so that the resource stays there"
+            f"{where}; the ban was replaced with a preference for the resource's current node, so that "
+            "the resource stays there"
         )
     elif settled.is_held:
         session.info(f"{where}; the constraint was kept, because the resource would move again without it")
     else:
-        session.info(f"{where} and stays there: the constraint was removed ({KEEP} would have kept it)")
+        session.info(
+            f"{where} and stays there: the constraint was removed (to keep the constraint of a move or ban, add {KEEP})"
+        )
 
 
 def ban_resource(session: ShellSession, arguments: list[str]) -> None:

@@ -102,7 +102,7 @@ def _may_change_files(session: ShellSession, instead: str) -> bool:
 
 def _distribute(session: ShellSession, of: Secret, value: str) -> None:
     """Write the secret to all nodes, before the CIB refers to it. The command fails if any node is missed."""
-    if not _may_change_files(session, f"the value of '{of.name}' would be written to a file on each node"):
+    if not _may_change_files(session, f"dry run: the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
         session.error(
@@ -153,10 +153,10 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if session.backend.live:
         run, name = NodeDirectories.from_environment().run, of.resource
         session.info(
-            f"each node now removes the value from its archived configurations. It remains in {run}/lrmd "
-            f"until you run 'crm resource restart {name}' and 'crm resource refresh {name}'. Saved "
-            "files, backups and nodes running 0.1.0 may still contain it: change the password if others "
-            "could read them (see 'crm help secrets')"
+            "each node now removes the plain-text value from its archived configurations. To remove it "
+            f"from {run}/lrmd too, run 'crm resource restart {name}' and 'crm resource refresh {name}'. "
+            "Change the password if others could read saved files, backups or nodes running version "
+            "0.1.0, because these may still contain it (see 'crm help secrets')"
         )
 
 
@@ -177,7 +177,7 @@ def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
 
 def _remove_files(session: ShellSession, of: Secret, value: str | None) -> None:
     """Set or delete the parameter in the CIB, then remove the secret files. Raise Failure if a file remains."""
-    removes = _may_change_files(session, f"the secret file for '{of.name}' would be removed from each node")
+    removes = _may_change_files(session, f"dry run: the secret file for '{of.name}' would be removed from each node")
     if removes:
         _refuse_unpermitted(of)
     _write(session, of, value)

@@ -56,7 +56,7 @@ _TIMEOUT, _WATCHDOG, _DISK = "-timeout", "watchdog-device", "device"
 _HELP = {
     "watchdog-timeout": "seconds without disk access after which a node resets itself",
     "msgwait-timeout": "seconds until an SBD fencing message is considered delivered (at least twice watchdog-timeout)",
-    "allocate-timeout": "seconds to wait for a node's message slot on an SBD disk",
+    "allocate-timeout": "seconds to wait while a message slot is allocated for a node on an SBD disk",
     "loop-timeout": "seconds between reads of an SBD disk",
     _DISK: "a shared disk; repeat for each disk",
     _WATCHDOG: "the watchdog that sbd uses, such as /dev/watchdog",
@@ -157,8 +157,9 @@ def _report_problems(
         for node, unseen in blind.items():
             safe = False
             session.error(
-                f"{node} does not watch {unseen}, so '{name}' would report it as fenced while it keeps "
-                f"running; run 'crm resource stop {name}' until this is fixed"
+                f"sbd on {node} does not watch {unseen}, so fence device '{name}' would report the node "
+                f"as fenced while the node keeps running; run 'crm resource stop {name}' until this is "
+                "fixed"
             )
         more = [disk for disk in timeouts if disk not in written and all(disk in w.watched for w in watchers)]
         if more:
@@ -173,7 +174,10 @@ def _report_problems(
         if 0 < given < power_timeout_for(wait):
             remedy = f"run 'crm resource param {name} set power_timeout {power_timeout_for(wait)}'"
             if not _power_timeout(copy, name, 0):
-                session.warning(f"on nodes with an earlier version, '{name}' times out after only {given} s: {remedy}")
+                session.warning(
+                    f"on nodes with an earlier Pacekeeper version, fence device '{name}' times out after "
+                    f"only {given} s: {remedy}"
+                )
             elif given <= wait:
                 safe = False
                 text = f"'{name}' times out after {given} s, but msgwait is {wait} s, so fencing always fails"
@@ -327,7 +331,7 @@ def _apply_settings(
             session.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {command_error_text(ran)}")
     _run_systemctl(session, nodes, sbd_unit.REQUIRED)
     session.info(f"sbd will use {', '.join(disks)} after each node is restarted: {_restart()}")
-    session.info("then run 'crm sbd status' to check the result and see the next step")
+    session.info("after the restarts, run 'crm sbd status' to check the result and see the next step")
     if len(disks) == 1:
         # Only with Pacemaker does sbd check the cluster's health before it resets a node that lost its disks.
         session.warning(f"if {disks[0]} fails, all nodes reset themselves: use three disks to tolerate the loss of one")
@@ -340,7 +344,8 @@ def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
     if before and not set(before) & set(disks):
         text = "add the new disk, restart every node, then remove the old disk"
         raise CommandError(
-            f"at least one of {', '.join(before)} must remain, or no node could be fenced during the change: {text}"
+            f"at least one of the current disks ({', '.join(before)}) must remain, or no node could be "
+            f"fenced during the change: {text}"
         )
     for disk in disks:
         if missing := [ran.node for ran in run_on(nodes, ["test", "-b", _path(disk)], _SERVICE_S_MAX) if ran.code]:
@@ -424,7 +429,10 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
     """Disable SBD fencing on all nodes."""
     nodes, fencing = _nodes(session), list(_fencing(read_copy(session.backend)))
     if session.dry_run:
-        session.out(f"{', '.join(fencing) or 'no resource'} would be deleted, and sbd would use no disk")
+        session.out(
+            f"{', '.join(fencing) or 'no resource'} would be deleted, and all disks would be removed from "
+            "the sbd configuration"
+        )
         return
     can_prompt(session)
     if not session.confirm("Disable SBD fencing on all nodes?"):

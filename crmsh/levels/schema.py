@@ -37,7 +37,9 @@ def upgrade(session: ShellSession, arguments: list[str]) -> None:
         session.info(f"the schema stays {claim}: no newer schema is available for this configuration")
         return
     if not arguments and not session.confirm(f"Upgrade the configuration from {claim} to {result.version}?"):
-        raise CommandError(f"not upgraded from {claim} to {result.version}: use 'upgrade force'")
+        raise CommandError(
+            f"the configuration schema was not upgraded from {claim} to {result.version}: use 'upgrade force'"
+        )
     session.backend.apply([Request("upgrade")], force=bool(arguments) or session.force)
     session.drop_copy()
     session.info(f"the configuration was upgraded from {claim} to {result.version}")

@@ -38,7 +38,7 @@ def _file(session: ShellSession, arguments: list[str]) -> Path:
     """
     name = arguments[0] if arguments else session.template
     if not name:
-        raise CommandError("specify a configuration, or select one with 'load' first")
+        raise CommandError("specify a saved wizard configuration, or select one with 'load' first")
     with wizard_errors(name):
         path = path_of(name)
     if not path.is_file():
@@ -137,7 +137,8 @@ LEVEL = Level(
     name="template",
     summary="save, edit and apply wizard parameters",
     commands=commands(
-        Command("new", new, "new CONFIG WIZARD… [params NAME=VALUE…]", "create a saved configuration from wizards",
+        Command("new", new, "new CONFIG WIZARD… [params NAME=VALUE…]",
+                "save parameters for one or more wizards as a named configuration",
                 minimum=2, complete=_complete_new, example="new shop apache params virtual-ip:ip=192.0.2.10"),
         Command("load", load, "load CONFIG", "select a saved configuration", minimum=1, maximum=1, complete=_complete,
                 example="load shop"),

@@ -121,7 +121,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     try:
         text = prepare(session, wizard, given)
         if report_problems(session, since_base=True) and not force:
-            raise CommandError("nothing was configured: fix the errors, or use force")
+            raise CommandError("nothing was configured: fix the errors, or use force to commit despite them")
         if session.interactive and not session.dry_run:
             session.out(f"{text}{_effects(session)}")
             if wizard.preparations:

@@ -49,7 +49,10 @@ def main(argv: list[str] | None = None) -> int:
 def _answer(call: ToolCall) -> int:
     words, no_cib = call.given.words, call.given.has("no-cib")
     if not words or len(words) not in _WORDS.get(words[0], ()):
-        raise UsageError("expected set, get, check, stash, unstash or delete with RSC and PARAM, or sync: see --help")
+        raise UsageError(
+            "expected 'sync' or 'COMMAND RSC PARAM', where COMMAND is set, get, check, stash, unstash or "
+            "delete: see --help"
+        )
     backend = open_backend()
     nodes = known_nodes(backend) if backend.live else [os.uname().nodename]
     if words[0] == "sync" or (no_cib and words[0] in ("set", "delete")):
@@ -88,7 +91,11 @@ def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> No
     if command in ("get", "check") and known != MARK:
         raise Failure(exit_codes.CONFIG, f"{what} is not stored as a secret")
     if command == "set" and known not in (None, "", MARK, *value):
-        raise Failure(exit_codes.CONFIG, f"the CIB has a different value for {what}: delete or stash it first")
+        raise Failure(
+            exit_codes.CONFIG,
+            f"the CIB has a different value for {what}: first remove that value with 'cibsecret delete', or "
+            "make it a secret with 'cibsecret stash'",
+        )
     if command == "unstash" and known != MARK:
         raise Failure(exit_codes.NO_SUCH, f"{what} is not stored as a secret")
     if command == "stash" and not known:

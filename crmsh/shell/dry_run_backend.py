@@ -46,7 +46,10 @@ class DryRun(Struct, frozen=True):
 
 def unsupported() -> BackendError:
     """Return the error for a request that has no dry run."""
-    text = "--dry-run shows configuration changes only, but this command requests an action from the cluster"
+    text = (
+        "--dry-run shows configuration changes only, so it cannot preview this command, which acts directly "
+        "on the cluster"
+    )
     return BackendError(exit_codes.UNIMPLEMENTED, text)
 
 

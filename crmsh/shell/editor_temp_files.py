@@ -87,5 +87,9 @@ def save_masked(text: str, secrets: tuple[str, ...]) -> str:
         write_atomically(path, masked, 0o600)
     except (Failure, OSError) as error:
         return f"the text could not be saved: {error}"
-    hidden = "; passwords are masked in the file, and loading it leaves them unchanged" if masked != data else ""
+    hidden = (
+        ("; passwords are masked in the file, and loading the file keeps the current passwords")
+        if masked != data
+        else ""
+    )
     return f"the text is saved in {path}: to retry, run 'crm configure load update {path}'{hidden}"

@@ -24,10 +24,14 @@ OPTIONS = (
     Option("single", ("-S", "--single-node"), "collect from this node only"),
     Option("user", ("-u", "--user"), "log in to other nodes as this user", REQUIRED, "USER"),
     Option("ssh", ("-X", "--ssh-options"), "additional options for ssh", REQUIRED, "OPTIONS"),
-    Option("log", ("-l", "--log"), "the cluster log, if ha.cf does not name it", REQUIRED, "FILE"),
+    Option("log", ("-l", "--log"), "path of the cluster's log file, if ha.cf does not specify one", REQUIRED, "FILE"),
     Option("extra", ("-E", "--extra-log"), "include an additional log file", REQUIRED, "FILE"),
     Option("no-messages", ("-M", "--no-messages"), "omit the system log"),
-    Option("sanitize", ("-s", "--sanitize"), "mask secrets (always on); '-s PATTERN DEST' means '-p PATTERN DEST'"),
+    Option(
+        "sanitize",
+        ("-s", "--sanitize"),
+        "accepted for compatibility, because secrets are always masked; with a PATTERN before DEST, the same as -p",
+    ),
     Option(
         "pattern",
         ("-p", "--pattern"),
@@ -114,7 +118,9 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
             told = _Collection(*times, tuple(pairs.get("EXTRA_LOGS", "").split()), tuple(patterns))
         since, until = int(told.from_time), int(told.to_time or time.time() + 1)
     except (ValueError, OverflowError, msgspec.MsgspecError) as error:
-        raise UsageError(f"{collector} is used internally by crmsh and requires a time range: {error}") from None
+        raise UsageError(
+            f"the argument {collector} is used internally by crmsh and requires a time range: {error}"
+        ) from None
     # crmsh's list includes logs that may not exist, and its own configuration files.
     logs = tuple(name for name in told.extra_log_list if os.path.isfile(name) and not name.startswith("/etc/"))
     return ReportRequest(

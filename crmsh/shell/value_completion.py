@@ -152,7 +152,7 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
             **({} if before else steps | chance),
         }
         options["--accept"] = (
-            "accept the risk of losing a node, link or device (LOSS), so that it does not affect the exit status"
+            "do not let the predicted loss of this node, link or device affect the drill's exit status"
         )
         nodes = source(session, "node")
     else:

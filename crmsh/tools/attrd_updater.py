@@ -34,7 +34,13 @@ TOOL = Tool(
         Option("query", ("-Q", "--query"), "print the value"),
         Option("delete", ("-D", "--delete"), "remove the attribute"),
         Option("refresh", ("-R", "--refresh"), "ignored: the CIB is already up to date"),
-        Option("delay", ("-d", "--delay"), "write only after the attribute is stable for TIME", REQUIRED, "TIME"),
+        Option(
+            "delay",
+            ("-d", "--delay"),
+            "delay the write to the CIB until the attribute's value has not changed for TIME",
+            REQUIRED,
+            "TIME",
+        ),
         Option("set", ("-s", "--set"), "the attribute set to write to", REQUIRED, "ID"),
         Option("node", ("-N", "--node"), "the node (default: this one)", REQUIRED, "NODE"),
         Option("all", ("-A", "--all"), "print the attribute's value on every node"),
@@ -45,7 +51,7 @@ TOOL = Tool(
         Option("wait", ("-W", "--wait"), "ignored: the tool always waits for the update", REQUIRED, "WHERE"),
         Option("utilization", ("-z", "--utilization"), ""),
         Option("quiet", ("-q", "--quiet"), "print the value only"),
-        Option("section", ("-S",), "ignored, together with any section name that follows the option"),
+        Option("section", ("-S",), "accepted for compatibility and ignored; a section name after -S is also ignored"),
     ),
     words=True,
     refused={"utilization": "utilization attributes are permanent: use 'crm_attribute --utilization'"},
@@ -76,7 +82,7 @@ def _answer(call: ToolCall) -> int:
     if given.has("pattern") and not changes:
         raise UsageError("--pattern works with -U, -B and -D; a query needs --name")
     if changes and not is_live():
-        text = "this would change the running cluster, but CIB_file or CIB_shadow names a copy"
+        text = "this would change the running cluster, but CIB_file or CIB_shadow selects an offline copy of the CIB"
         raise Failure(UNSAFE, f"{text}: use 'crm_attribute -l reboot' to change the copy")
     with Client.connect(user=acting_user()) as client:
         ignore_positional_arguments(call, given.words[1 if given.has("section") else 0 :], open_backend)

@@ -54,9 +54,13 @@ TOOL = Tool(
     "show the status of heartbeat, its nodes and links",
     (
         Option("readable", ("-m",), "print human-readable sentences"),
-        Option("details", ("-v",), "with hbstatus, listnodes and listhblinks: also print the state"),
         Option(
-            "ping", ("-p",), "with listnodes: list only ping nodes; with hbparameter: give the parameter as -p NAME"
+            "details", ("-v",), "with hbstatus, listnodes and listhblinks: also print the state of each node or link"
+        ),
+        Option(
+            "ping",
+            ("-p",),
+            "with listnodes: list only ping nodes; with hbparameter: -p NAME selects the parameter to print",
         ),
         Option("normal", ("-n",), "with listnodes: normal nodes only"),
     ),

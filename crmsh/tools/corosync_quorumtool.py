@@ -29,12 +29,14 @@ TOOL = Tool(
         Option("all", ("-a",), "with -i: print the addresses of all links"),
         Option("order", ("-o",), "order the members by address (a), name (n) or id (default)", REQUIRED, "a|n|i"),
         Option("monitor", ("-m",), "print the status after each change, until interrupted"),
-        Option("votes", ("-v",), "votes cannot be changed: succeeds only if VOTES is 1", REQUIRED, "VOTES"),
+        Option(
+            "votes", ("-v",), "accepted only if VOTES is 1, because every node always has one vote", REQUIRED, "VOTES"
+        ),
         Option("nodeid", ("-n",), "the node id for -v", REQUIRED, "ID"),
         Option(
             "expected",
             ("-e",),
-            "expected votes cannot be changed: succeeds only for the current value",
+            "accepted only if VOTES equals the current number of expected votes, which this tool cannot change",
             REQUIRED,
             "VOTES",
         ),

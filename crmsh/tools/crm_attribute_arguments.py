@@ -35,7 +35,10 @@ OPTIONS = (
     Option("operation", ("--operation",), "select only the fail counts of this operation", REQUIRED, "NAME"),
     Option("interval", ("-I", "--interval"), "the interval of the operation", REQUIRED, "TIME"),
 )
-REFUSED = {"inhibit": "the scheduler runs after every change: set maintenance-mode=true while you make your changes"}
+REFUSED = {
+    "inhibit": "the scheduler runs after every change and cannot be inhibited. To keep the cluster from acting, set "
+    "maintenance-mode=true while you make your changes"
+}
 MISSING = "Error performing operation: No such device or address"
 SECTIONS = ("crm_config", "nodes", "status", "rsc_defaults", "op_defaults")
 

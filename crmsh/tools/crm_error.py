@@ -18,7 +18,11 @@ TOOL = Tool(
         Option("name", ("-n", "--name"), "also print Pacemaker's symbolic name"),
         Option("list", ("-l", "--list"), "list all codes (default if no CODE is given)"),
         Option("exit", ("-X", "--exit"), "interpret CODE as a tool's exit code"),
-        Option("rc", ("-r", "--rc"), "interpret CODE as a function return code instead of a legacy code"),
+        Option(
+            "rc",
+            ("-r", "--rc"),
+            "interpret CODE as a Pacemaker function return code (default: a legacy Pacemaker error code)",
+        ),
     ),
     usage="[options] [--] [CODE ...]",
     words=True,

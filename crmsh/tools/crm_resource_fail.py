@@ -35,7 +35,10 @@ def fail(call: ToolCall, backend: Backend) -> int:
     check_known(copy, name)
     running = [place for place, _ in places_of(data, name)]
     if not node and len(running) != 1:
-        raise UsageError(f"--fail needs the node with -N: {name} runs on {', '.join(running) or 'none'}")
+        raise UsageError(
+            f"--fail requires -N NODE unless the resource runs on exactly one node: {name} runs on "
+            f"{', '.join(running) or 'none'}"
+        )
     node = node or running[0]
     if node not in running:
         raise Failure(exit_codes.NOT_RUNNING, f"{name} does not run on {node}, so it cannot be marked as failed there")

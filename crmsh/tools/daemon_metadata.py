@@ -42,7 +42,8 @@ def main_fenced(argv: list[str] | None = None) -> int:
 
 
 def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
-    tool = Tool(name, "print option metadata for crmsh and pcs, like Pacemaker's daemon", (), usage="metadata|version",
+    tool = Tool(name, "print the option metadata that crmsh and pcs expect from the Pacemaker daemon of this name",
+                (), usage="metadata|version",
                 formats=("text",), words=True)  # fmt: skip
 
     def answer(call: ToolCall) -> int:

@@ -72,7 +72,9 @@ def _answer(call: ToolCall) -> int:
         _ensure_fenced(client, _name_of(node), failed_at)
     except (ClientError, Failure) as error:
         syslog.openlog(TOOL.name, syslog.LOG_PID, syslog.LOG_DAEMON)
-        syslog.syslog(syslog.LOG_ERR, f"the locks of node {node} stay blocked: {error.text}")
+        syslog.syslog(
+            syslog.LOG_ERR, f"node {node} is not confirmed as fenced, so its DLM locks stay blocked: {error.text}"
+        )
         raise
     return exit_codes.OK
 

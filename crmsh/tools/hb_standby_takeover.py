@@ -28,7 +28,7 @@ Resources to move:
   local                 resources that are running on their preferred node
   foreign, failback     resources that prefer a different node
 
-The command does not wait for the move: use 'crm_mon' to follow it. The resources fail back if their new node fails.
+The command does not wait for the move: use 'crm_mon' to follow it. The resources can still fail over afterwards.
 To remove the resulting constraint, run 'crm resource clear NAME'.
 """
 

@@ -17,7 +17,7 @@ from ipc.files.node_directories import NodeDirectories
 
 INSTALL = Tool(
     "pacekeeper install",
-    "install the systemd units, log rotation, accounts, directories and command names",
+    "install the systemd units, log rotation, accounts, directories and links to the command-line tools",
     (),
     formats=("text",),
     notes="""
@@ -37,8 +37,9 @@ PLACE = Tool(
     (),
     formats=("text",),
     notes="""
-Other packages' programs are renamed to NAME.distrib, where they continue to receive updates. The systemd unit
-'pacemaker' then controls this node. To undo this, run 'pacekeeper take-back'.
+If another package has a program of the same name, that program is renamed to NAME.distrib and still receives package
+updates. The systemd unit 'pacemaker' then starts and stops Pacekeeper. To undo these changes,
+run 'pacekeeper take-back'.
 """,
 )
 TAKE_BACK = Tool(

@@ -38,7 +38,7 @@ TOOL = Tool(
         Option("duration", ("-D", "--duration"), "a duration, such as P1M; with a date, also print the end time",
                REQUIRED, "DURATION", section=_C),
         Option("expected", ("-E", "--expected"),
-               "exit with an error unless the date, or the end time of the duration, equals TEXT", REQUIRED,
+               "exit with an error if the result (the date, or the date plus the duration) differs from TEXT", REQUIRED,
                "TEXT", section=_C),
         Option("seconds", ("-s", "--seconds"), "as seconds since 0001-01-01", section=_M),
         Option("epoch", ("-S", "--epoch"), "as seconds since 1970-01-01", section=_M),

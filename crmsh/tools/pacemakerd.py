@@ -13,7 +13,7 @@ from manage.common.option_parser import FEATURES, REQUIRED, VERSION_LINE, Option
 
 TOOL = Tool(
     "pacemakerd",
-    "print Pacemaker-compatible version information, or stop this node",
+    "compatibility command for scripts that call pacemakerd to query its features or to stop the node",
     (
         Option("features", ("-F", "--features"), "print the feature set and the supported features"),
         Option("shutdown", ("-S", "--shutdown"), "stop this node, as 'heartbeat stop' does"),
@@ -24,7 +24,7 @@ TOOL = Tool(
     formats=("text",),
     refused={
         "foreground": "run 'heartbeat start' to start this node",
-        "standby": "run 'crm node standby' before 'heartbeat start' instead",
+        "standby": "to start this node in standby, run 'crm node standby' before 'heartbeat start'",
     },
 )
 

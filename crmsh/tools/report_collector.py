@@ -119,7 +119,10 @@ class NodeCollector:
         try:
             data = backend.read()
         except BackendError as error:
-            self.problems.append(f"the status is missing, and the configuration was read from disk: {error.text}")
+            self.problems.append(
+                "the cluster could not be queried, so the status is missing, and the configuration was read "
+                f"from disk: {error.text}"
+            )
             try:
                 data = (self._directories.cib / "cib.xml").read_bytes()
             except OSError as missing:

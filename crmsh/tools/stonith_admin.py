@@ -38,7 +38,8 @@ TOOL = Tool(
         Option("confirm", ("-C", "--confirm"),
                "declare NODE down without fencing it; this can corrupt data if it is still running", REQUIRED, "NODE",
                section=_C),
-        Option("history", ("-H", "--history"), "show the fencing history of NODE (* for all); -V adds the devices",
+        Option("history", ("-H",
+               "--history"), "show the fencing history of NODE (* for all); with -V, also show the fence devices used",
                REQUIRED, "NODE", section=_Q),
         Option("last", ("-h", "--last"), "show when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
         Option("list", ("-l", "--list"), "list the devices that can fence NODE", REQUIRED, "NODE", section=_Q),
@@ -53,7 +54,9 @@ TOOL = Tool(
         Option("agent", ("-a", "--agent"), "a fence agent", REQUIRED, "AGENT", section=_O),
         Option("option", ("-o", "--option"), "a parameter for the agent", REQUIRED, "NAME=VALUE", section=_O),
         Option("timeout", ("-t", "--timeout"), "timeout of each device action", REQUIRED, "TIME", section=_O),
-        Option("tolerance", ("--tolerance",), "do nothing if the same action succeeded within TIME", REQUIRED, "TIME",
+        Option("tolerance",
+               ("--tolerance",), "skip fencing if the same fencing action on the node succeeded within the last TIME",
+                REQUIRED, "TIME",
                section=_O),
         Option("as-node-id", ("-n", "--as-node-id"), "interpret NODE as a node id", section=_O),
         Option("broadcast", ("-b", "--broadcast"), "ignored: the history always covers the whole cluster", section=_O),
@@ -112,7 +115,7 @@ def _answer(call: ToolCall) -> int:
     for key in _ACTIONS:
         if given.has(key):
             return _fence(call, key)
-    raise UsageError("no action specified: -F, -B, -U or -C NODE, -H NODE, -l NODE, -L, -I, -s DEVICE")
+    raise UsageError("no action specified: run 'stonith_admin --help' to list the actions")
 
 
 def _node(call: ToolCall, key: str) -> str:

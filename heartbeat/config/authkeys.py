@@ -58,7 +58,7 @@ def read_authkeys(path: Path) -> AuthKeysResult:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
     except OSError as error:
         text = f"cannot be read ({error.strerror})"
-        expected = "a file with `auth N` and `N METHOD KEY`, mode 600"
+        expected = "a readable authkeys file with mode 600 that contains the lines `auth N` and `N METHOD KEY`"
         return AuthKeysResult(None, (Problem("error", path, 0, text, expected=expected),))
     try:
         refusals = check_permissions(os.fstat(descriptor), path, os.geteuid())
@@ -77,10 +77,10 @@ def check_permissions(status: os.stat_result, path: Path, uid: int) -> tuple[Pro
     problems: list[Problem] = []
     mode = stat.S_IMODE(status.st_mode)
     if mode != 0o600:
-        expected = f"600, so that nobody else can read the secret: chmod 600 {path}"
+        expected = f"file mode 600, so that nobody else can read the secret: run 'chmod 600 {path}'"
         problems.append(Problem("error", path, 0, "wrong mode", f"{mode:03o}", expected))
     if status.st_uid != uid:
-        expected = f"uid {uid}, the user that heartbeat runs as: chown {uid} {path}"
+        expected = f"the owner to be uid {uid}, the user that heartbeat runs as: run 'chown {uid} {path}'"
         problems.append(Problem("error", path, 0, "wrong owner", f"uid {status.st_uid}", expected))
     return tuple(problems)
 
@@ -138,7 +138,7 @@ class _Parser:
             return
         self.auth_line = number
         if len(words) != 1 or not _is_key_id(words[0]):
-            expected = f"auth N, with the number of a key from 1 to {KEY_ID_MAX}"
+            expected = f"a line 'auth N', where N is a key number from 1 to {KEY_ID_MAX}"
             self.report("error", number, "auth: invalid value", " ".join(words), expected)
             return
         self.auth = int(words[0])
@@ -173,12 +173,14 @@ class _Parser:
                 "error",
                 number,
                 f"key {key_id}: the secret is missing",
-                expected=f"{key_id} {method} KEY, with no spaces in KEY",
+                expected=f"a line of the form '{key_id} {method} KEY', with no spaces in KEY",
             )
             return
         if len(words) > 1:
             text = f"key {key_id}: only the first word is used as the secret, as in classic Heartbeat"
-            self.report("warning", number, text, expected=f"{key_id} {method} KEY, with no spaces in KEY")
+            self.report(
+                "warning", number, text, expected=f"a line of the form '{key_id} {method} KEY', with no spaces in KEY"
+            )
         if method in _WEAK:
             self.report("warning", number, f"key {key_id}: {_WEAK[method]}")
         elif method == "aes256-gcm" and len(words[0]) < SECRET_BYTES_ADVISED:

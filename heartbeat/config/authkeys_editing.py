@@ -41,7 +41,9 @@ def with_active_key(data: bytes, keys: AuthKeys, number: int) -> bytes:
 def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
     """Return the file content with all keys removed except `but`, which must be active. Raises CannotChange."""
     if but != keys.active.number:
-        raise CannotChange(f"the active key on this node is {keys.active.number}, not {but}")
+        raise CannotChange(
+            f"cannot remove the other keys: the active key on this node is {keys.active.number}, not {but}"
+        )
     return b"".join(line for line in data.splitlines(keepends=True) if _number(line) in (None, but))
 
 

@@ -161,7 +161,10 @@ def with_value(text: str, path: str, value: str, index: int | None = None) -> st
     if not sections:
         return with_value(_with_parent_sections(text, place), path, value)
     if len(sections) > 1 and REPEATED & set(place.split(".")):
-        raise BadConf(f"there are {len(sections)} {place} sections: add an index after the value, starting from 0")
+        raise BadConf(
+            f"there are {len(sections)} {place} sections: select one by adding its index after the value (0 "
+            "is the first)"
+        )
     return with_entry(text, next((each for each in reversed(sections) if each.all(key)), sections[-1]), key, value)
 
 

@@ -125,7 +125,7 @@ def read_ha_cf(path: Path, local_node: str) -> HaConfigResult:
             data = file.read(FILE_BYTES_MAX + 1)
     except OSError as error:
         text = f"cannot be read ({error.strerror})"
-        expected = "a file with the directives of ha.cf(5)"
+        expected = "a readable configuration file in the format described in ha.cf(5)"
         return HaConfigResult(None, (Problem("error", path, 0, text, expected=expected),))
     return parse_ha_cf(data, path, local_node)
 
@@ -293,11 +293,17 @@ class _Parser:
         if not first:
             if "node" not in draft.seen:
                 self.report(
-                    "error", 0, "no node directive", expected="node NAME for each node, as `uname -n` prints it"
+                    "error",
+                    0,
+                    "no node directive",
+                    expected="a line 'node NAME' for each node, where NAME is the output of `uname -n` on that node",
                 )
         elif local_node not in first:
             listed = ", ".join(first)
-            expected = f"a node directive with this machine's `uname -n` name; the listed nodes are {listed}"
+            expected = (
+                "ha.cf to list this machine's host name (`uname -n`) in a node directive, but the listed "
+                f"nodes are {listed}"
+            )
             self.report("error", draft.seen["node"], "node: this machine is not among the nodes", local_node, expected)
 
     def _check_arbiter(self, first: Mapping[str, int]) -> None:
@@ -319,8 +325,10 @@ class _Parser:
         for name, line in first.items():
             other = folded.setdefault(name.lower(), name)
             if other != name:
-                expected = f"unique node names; {other} is on line {first[other]}"
-                self.report("error", line, "node: differs from another node name only in case", name, expected)
+                expected = f"unique node names; the name {other} is already on line {first[other]}"
+                self.report(
+                    "error", line, "node: two node names are the same except for upper and lower case", name, expected
+                )
 
     def _check_links(self) -> None:
         draft = self.draft
@@ -352,7 +360,7 @@ class _Parser:
             expected = f"more than keepalive, which is {keepalive}ms"
             self.report("error", self._line("deadtime", "keepalive"), "deadtime: too short", f"{deadtime}ms", expected)
         elif (given := draft.durations.get("warntime", warntime)) != warntime:
-            text = f"warntime: out of range, {warntime}ms is used"
+            text = f"warntime: the value is out of range, so {warntime}ms is used instead"
             expected = f"between keepalive ({keepalive}ms) and deadtime ({deadtime}ms)"
             self.report("warning", self._line("warntime"), text, f"{given}ms", expected)
         elif deadtime < 3 * keepalive:

@@ -106,7 +106,7 @@ def _udp(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     try:
         links = [Bcast(values.device(word), _port(draft)) for word in words[1:]]
     except BadValue as error:
-        return [f"udp: the line is ignored because of '{error.value}'; expected {error.expected}"]
+        return [f"udp: the line is ignored because of the invalid value '{error.value}'; expected {error.expected}"]
     draft.links += [(link, line) for link in links]
     draft.dispensable.update(links)
     return ["udp is an obsolete name and is treated as bcast"]
@@ -146,7 +146,7 @@ def _ipv6_link(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     try:
         link = _ucast6_of(draft, words) if name == "ucast6" else _mcast6_of(words)
     except BadValue as error:
-        return [f"{name}: the line is ignored because of '{error.value}'; expected {error.expected}"]
+        return [f"{name}: the line is ignored because of the invalid value '{error.value}'; expected {error.expected}"]
     draft.links.append((link, line))
     draft.dispensable.add(link)
     return []
@@ -210,7 +210,9 @@ def _wait_for_all(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     try:
         draft.wait_for_all = draft.waits_as_two or values.boolean(words[1])
     except BadValue as error:
-        raise BadValue(error.value, "'on', 'off' or 'two' (on if the cluster has at most two nodes)") from None
+        raise BadValue(
+            error.value, "'on', 'off' or 'two' ('two' means 'on' if the cluster has at most two nodes)"
+        ) from None
     return []
 
 
@@ -225,7 +227,9 @@ def _stonith_host(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
         try:
             values.node_name(words[1])
         except BadValue as error:
-            raise BadValue(error.value, "the node that reaches the device, or * for all") from None
+            raise BadValue(
+                error.value, "the name of the node that can access the fence device, or * for all nodes"
+            ) from None
     draft.stonith.append(StonithLine(line, ("stonith_host", *words[1:])))
     return []
 
@@ -291,7 +295,10 @@ IGNORED_WITH_COROSYNC: dict[str, str] = {
         ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"),
         "the ringX_addr entries in corosync.conf define the links",
     ),
-    **dict.fromkeys(("keepalive", "warntime", "deadtime"), "token and consensus in corosync.conf set the timeouts"),
+    **dict.fromkeys(
+        ("keepalive", "warntime", "deadtime"),
+        "the timeouts are set by totem.token and totem.consensus in corosync.conf",
+    ),
 }
 """Directives that are ignored with `engine corosync`, with the reason. They may remain, to allow switching back."""
 
@@ -336,7 +343,7 @@ UNSUPPORTED: dict[str, str] = {
     "quorum_server": "use the arbiter directive to add a tiebreaker to a two-node cluster",
     "apiauth": _NO_CLIENTS,
     "use_apphbd": _NO_CLIENTS,
-    "hbgenmethod": "node generation numbers are always stored on disk",
+    "hbgenmethod": "a node's generation number (restart counter) is always stored on disk",
     "use_logd": _OTHER_LOG,
     "conn_logd_time": _OTHER_LOG,
     "syslogmsgfmt": _OTHER_LOG,

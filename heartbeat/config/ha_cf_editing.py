@@ -131,7 +131,7 @@ def _add_address(lines: list[str], device: str, address: str) -> None:
     ports = {index: port for index, its, port in found if its == device}
     if not ports:
         known = ", ".join(dict.fromkeys(its for _, its, _ in found)) or "none"
-        raise CannotChange(f"{device} has no ucast line; expected a device that has one: {known}")
+        raise CannotChange(f"the interface {device} has no ucast line in ha.cf; interfaces with a ucast line: {known}")
     places = [index for index in ports if _is_ipv6_line(lines[index]) == is_ipv6(address)]
     if not places and is_ipv6(address):
         places = [index for index in ports if parsed(_address(lines[index])) is None]

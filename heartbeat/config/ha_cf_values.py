@@ -118,7 +118,11 @@ def host_on(word: str, interface: str) -> str:
     """Parse an address or host name on `interface`, and return it without a zone. Raises BadValue."""
     found = host(word)
     if zone_of(found) not in ("", interface):
-        raise BadValue(word, f"an address on {interface}, the interface of this line: {without_zone(found)}")
+        raise BadValue(
+            word,
+            f"the address {without_zone(found)} without a suffix, because this line already specifies the "
+            f"interface {interface}",
+        )
     return without_zone(found)
 
 

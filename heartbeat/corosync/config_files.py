@@ -91,7 +91,7 @@ def replace_files(change: PutRingFiles, node: str, lock: WrappingKeyPair, *, tri
             )
         box = next((box.content for box in change.boxes if box.node == node), None)
         if change.boxes and box is None:
-            return ("the request contains no copy of the new key for this node",)
+            return ("the key rotation request contains no copy of the new key for this node",)
         key = None if box is None else lock.open(box)
         if change.leaving and change.leaving == call_with_timeout(_own_id):
             return ()  # the leaving node must stay listed in its own file until it stops

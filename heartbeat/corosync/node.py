@@ -261,7 +261,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if name == GOODBYE_TIMER:
             return [
                 LeaveGroup(),
-                *self._end(0, "this node left the cluster, but Corosync did not deliver its leave announcement"),
+                *self._end(
+                    0,
+                    "this node left the cluster, but Corosync did not deliver the message that announces "
+                    "this to the other nodes",
+                ),
             ]
         if name == TURN_TIMER and self._lifecycle is Lifecycle.LIVING and self._has_joined:
             return self._start_round(now)
@@ -339,8 +343,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 LeaveGroup(),
                 *self._end(
                     0,
-                    "exiting without a leave announcement: some nodes do not know that resources are still "
-                    "running here",
+                    "exiting without announcing a clean shutdown, because some nodes do not know that "
+                    "resources are still running here",
                 ),
             ]
         return [Multicast(Goodbye(self._me)), SetTimer(GOODBYE_TIMER, Milliseconds(now + self._stall_ms))]
@@ -591,7 +595,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                     effects.append(ToController(effect))
                 case StreamBroken(peer, reason):
                     self._views.renew()
-                    text = f"Renewing the membership after a communication failure with {peer.name}: {reason}"
+                    text = f"Forming a new cluster membership after a communication failure with {peer.name}: {reason}"
                     effects.append(Note("warning", "view.renewed", text, {"peer": peer.name}))
                 case _:
                     effects.append(effect)

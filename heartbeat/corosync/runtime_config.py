@@ -99,7 +99,9 @@ def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSetting
             if own
             else "this node is not in the running Corosync's nodelist"
         )
-        raise RingUnusable(listed, f"'name: {name}', as `uname -n` prints it, for nodeid {local}")
+        raise RingUnusable(
+            listed, f"the nodelist entry with nodeid {local} to contain 'name: {name}', this machine's host name"
+        )
     token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
     try:
         quorum = read_quorum(_quorum_section(keys))
@@ -131,7 +133,10 @@ def check_file(root: Section, name: str) -> None:
     names = [_name(entry) for entry in _entries(keys)]
     _check_provider(keys)
     if name not in names:
-        expected = f"a node with 'name: {name}', as `uname -n` prints it (listed nodes: {', '.join(names) or 'none'})"
+        expected = (
+            f"a nodelist entry that contains 'name: {name}', this machine's host name (listed nodes: "
+            f"{', '.join(names) or 'none'})"
+        )
         raise RingUnusable("this machine is not in nodelist", expected)
 
 
@@ -176,7 +181,10 @@ def _node(entry: Mapping[str, Value]) -> RingNode:
         raise RingUnusable(f"the node {name or entry.get('ring0_addr')!s} has no nodeid", "a nodeid for each node")
     number = int(entry["nodeid"])
     if not name:
-        raise RingUnusable(f"the node {number} has no name", "a 'name:' entry with that node's `uname -n` name")
+        raise RingUnusable(
+            f"the node {number} has no name",
+            "a 'name:' line in the node's nodelist entry, set to the output of `uname -n` on that node",
+        )
     try:
         return RingNode(number, ha_cf_values.node_name(name))
     except ha_cf_values.BadValue as error:

@@ -130,7 +130,9 @@ class DatagramOpener:
         key.
         """
         if known is not None and member == known.member and salt != known.salt:
-            raise DatagramRefused(f"two different senders use the name {member.name} and the same generation number")
+            raise DatagramRefused(
+                f"two different senders use the name {member.name} and the same generation number (restart counter)"
+            )
         if known is not None and member == known.member:
             known.number, known.seal = number, seal  # the sender switched keys; its sequence numbers continue
             return known

@@ -577,7 +577,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         status = self._own_status(status)
         if self._config.watchdog is None:
             return status
-        resets = ", and resets this node when it is cut off" if self._layer.resets_itself else ""
+        resets = ", and resets this node when the node is cut off from the cluster" if self._layer.resets_itself else ""
         armed = (
             "watchdog",
             f"{self._config.watchdog} is {'armed' if self._watchdog.is_armed else 'not armed'}{resets}",

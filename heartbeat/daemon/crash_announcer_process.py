@@ -124,7 +124,10 @@ class CrashAnnouncerProcess:
         if now < self._not_before:
             return
         if self._process is not None:
-            text = f"The crash announcer process exited with status {self._process.returncode}; restarting it"
+            text = (
+                "The helper process that notifies other nodes if this daemon crashes has exited with status "
+                f"{self._process.returncode}; restarting it"
+            )
             self._log.note(Note("warning", "last_will.ended", text))
         self._not_before = Milliseconds(now + AGAIN_MS)
         if self._connection is not None:

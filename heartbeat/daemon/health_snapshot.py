@@ -56,5 +56,5 @@ def disk_trouble(directory: Path) -> str:
     if disk.f_bfree * disk.f_frsize < ROOM_MIN:
         return "its disk is full"
     if disk.f_files and not disk.f_ffree:
-        return "its file system has no inode left"
+        return "its file system has no free inodes"
     return ""

@@ -152,8 +152,9 @@ def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
         staying = remaining(running.links, file.links)
         if lost := {name for _, name in heard} - {name for link, name in heard if link in staying}:
             yield (
-                f"ha.cf on {running.node} has none of the links that currently connect it to "
-                f"{', '.join(sorted(lost))}: add the new links on all nodes and reload them first"
+                f"ha.cf on {running.node} has none of the links that currently connect that node to "
+                f"{', '.join(sorted(lost))}. Add the new links and run 'heartbeat reload' on all nodes "
+                "before you remove the old links"
             )
     if file.watchdog is None and load_reset_promise(running.directories.run):
         yield (
@@ -245,7 +246,7 @@ def changed_keys(
         case AddKey(number, boxes):
             box = next((box.content for box in boxes if box.node == node), None)
             if box is None:
-                raise CannotChange(f"the request contains no copy of key {number} for this node")
+                raise CannotChange(f"the key rotation request contains no copy of key {number} for this node")
             return authkeys_editing.with_key(data, keys, number, lock.open(box))
         case SealWith(number):
             return authkeys_editing.with_active_key(data, keys, number)

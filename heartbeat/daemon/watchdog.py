@@ -88,11 +88,13 @@ class Watchdog:
         found = []
         options = self._options()
         if options & _ALARMONLY:
-            found.append("it only raises an alarm and does not reboot this machine")
+            found.append("this watchdog only raises an alarm and does not reboot this machine")
         if options and not options & _MAGICCLOSE:
-            found.append("it reboots this machine if heartbeat hangs, but not if heartbeat crashes")
+            found.append("this watchdog reboots this machine if heartbeat hangs, but not if heartbeat crashes")
         if self._attribute("nowayout") == "1":
-            found.append("it cannot be disarmed (nowayout), so this machine reboots even after `heartbeat stop`")
+            found.append(
+                "this watchdog cannot be disarmed (nowayout), so this machine reboots even after `heartbeat stop`"
+            )
         return found
 
     def feed(self) -> None:

@@ -98,8 +98,8 @@ class WatchdogFeeder:
             left, awaited = ", ".join(self._node.left_running), ", ".join(self._node.awaited)
             what = f"{left} is still running here" if left else f"{awaited} may still migrate here"
             text = (
-                "The watchdog will reset this machine, because other nodes rely on the reset and do not "
-                f"know that {what}"
+                "The watchdog will reset this machine. The other nodes rely on this reset for fencing, "
+                f"and they do not know that {what}"
             )
             self._note(Note("critical", "watchdog.kept", text))
         else:
@@ -138,7 +138,8 @@ class WatchdogFeeder:
         after = boot_clock()
         if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
             self._reboot(
-                "heartbeat was paused while feeding the watchdog, and the other nodes may have begun a failover"
+                "the heartbeat daemon was paused while feeding the watchdog, and the other nodes may "
+                "have begun a failover"
             )
         self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
 

@@ -104,7 +104,7 @@ class Session:
     def _link_up(self, member: Member, link: int, effects: list[SessionEffect]) -> None:
         peer = self._peers.get(member.name)
         if peer is not None and peer.member.generation > member.generation:
-            effects.append(CloseLink(member, link, "the connection is from before the peer's restart"))
+            effects.append(CloseLink(member, link, "the connection was opened before the peer restarted"))
             return
         if peer is None or peer.member != member:
             peer = self._replace(member, effects)

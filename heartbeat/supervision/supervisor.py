@@ -57,7 +57,7 @@ MOVING_MS_MAX = 20 * 60_000
 DRAIN_MS_MAX = 20 * 60_000
 """The timeout for lrmd to stop the remaining resources."""
 
-_DRAIN_BOUND = f"; after {DRAIN_MS_MAX // 60_000} min the node exits and is treated as lost"
+_DRAIN_BOUND = f"; if this takes more than {DRAIN_MS_MAX // 60_000} min, the node exits and is treated as lost"
 SURRENDER_MS_MAX = 60_000
 """Without fencing, how long lrmd may take to stop all resources before crmd is reported as gone."""
 

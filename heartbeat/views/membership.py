@@ -481,7 +481,7 @@ class Membership:
         return performed
 
     def _install(self, view: View, origins: tuple[int, ...], now: Milliseconds) -> list[MembershipEffect]:
-        assert self._me in view.members, "a node installs only views that it is in"
+        assert self._me in view.members, "a node must be a member of every membership view that it adopts"
         assert view.number > self._installed, "view numbers only grow"
         before, self._view = self._view, view
         self._installed = view.number
@@ -550,6 +550,6 @@ def _note_failed(failed: RoundFailed) -> Note:
     elif failed.missing:
         why = f"no reply from {', '.join(failed.missing)}"
     else:
-        why = "this node's own vote for the proposal is not on disk yet"
+        why = "this node has not yet saved its own vote for the proposed membership to disk"
     text = f"The proposed membership {failed.view.number} ({', '.join(failed.view.names)}) was not agreed: {why}"
     return Note("info", "view.round_failed", text, {"view": failed.view.number})

@@ -114,7 +114,7 @@ class Agreement:
         self, members: tuple[Member, ...], origins: tuple[int, ...], now: Milliseconds
     ) -> list[AgreementEffect]:
         """Propose a view with the given sorted members. It is sent once this node's own vote is on disk."""
-        assert self._me in members, "a node proposes only views that it is in"
+        assert self._me in members, "a node must be a member of every membership view that it proposes"
         number = max(self._voted, self._highest_seen) + 1
         return self._cast(Ballot(View(number, self._me.name, members), origins, self._end_of_round(now)), now)
 
@@ -200,7 +200,9 @@ class Agreement:
         return [*reserve, self._round_at(now)]
 
     def _count_own_vote(self, ballot: Ballot, now: Milliseconds) -> list[AgreementEffect]:
-        assert self._promises.covers(ballot.view.number), "a vote counts only once it is on disk"
+        assert self._promises.covers(ballot.view.number), (
+            "a node must save its vote for a proposed membership to disk before the vote is counted"
+        )
         assert ballot.view.number > self._voted, "a node must vote at most once for each membership view number"
         ballot.cast = True
         self._voted = ballot.view.number

@@ -32,7 +32,10 @@ class IncompatiblePeers:
         name = heartbeat.sender.name
         if name not in self._told:
             self._told.add(name)
-            text = f"{_difference(heartbeat)}, so it cannot join. Install this node's software version there"
+            text = (
+                f"{_difference(heartbeat)}, so it cannot join. Install the same Pacekeeper version on {name} "
+                "as on this node"
+            )
             yield Note("error", "peer.version", text, {"peer": name})
 
 

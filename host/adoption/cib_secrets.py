@@ -62,7 +62,7 @@ def rollback_objections(values: Values) -> Iterator[Finding]:
             yield Finding(
                 f"Pacemaker cannot read the secret {name}: it must be one line of at most {_BYTES_MAX} "
                 "bytes without trailing spaces",
-                f"change it first: run 'crm resource secret {name.replace('/', ' set ')}'",
+                f"change the secret first: run 'crm resource secret {name.replace('/', ' set ')}'",
             )
 
 

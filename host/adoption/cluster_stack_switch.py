@@ -124,8 +124,8 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
             return
         if time.monotonic() > until:
             text = (
-                "this node has no DC, so stopping it would also stop its services. Run 'heartbeat status' "
-                "to find the cause"
+                "this node has no DC, so stopping the cluster software would also stop its services. "
+                "Run 'heartbeat status' to find the cause"
             )
             raise Failure(exit_codes.TIMEOUT, text)
         time.sleep(_POLL_S)

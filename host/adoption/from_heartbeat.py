@@ -180,12 +180,12 @@ def migration_objections(classic: HeartbeatCluster) -> Iterator[Finding]:
             text = f"services are running both on this node and on {names}, so the migration would trigger a failover"
             yield Finding(
                 text,
-                "run '/usr/share/heartbeat/hb_standby' on one node, which interrupts and moves its "
-                "services, then migrate that node first",
+                "run '/usr/share/heartbeat/hb_standby' on one node, then migrate that node first. The "
+                "command interrupts the node's services and moves them to its peer",
             )
         else:
             yield Finding(
-                f"this node runs the services, and {names} would take them over",
+                f"this node runs the services, and {names} would take them over during the migration",
                 f"run 'pacekeeper crm cluster adopt' on {names} first",
             )
 

@@ -137,7 +137,8 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
         except Failure as failure:
             yield Finding(
                 failure.text,
-                "use one address family per link in corosync.conf and, for IPv4, the first address of each interface",
+                "use one address family per link in corosync.conf. An IPv4 address must be the first "
+                "address of its network interface",
             )
     if not theirs.key:
         yield Finding(

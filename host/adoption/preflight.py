@@ -18,7 +18,7 @@ KEEP = "--keep-corosync"
 _TIMES_THAT_FENCE = {
     "stonith-watchdog-timeout": "relies on sbd monitoring Pacemaker",
     "fencing-watchdog-timeout": "relies on sbd monitoring Pacemaker",
-    "node-pending-timeout": "makes Pacemaker fence Corosync members that do not run Pacemaker",
+    "node-pending-timeout": "makes Pacemaker fence any node that runs Corosync without Pacemaker",
 }
 
 
@@ -117,9 +117,9 @@ def offline_node_objections(absent: Collection[str], manager: str) -> Iterator[F
     """Report offline nodes, which make it unsafe to begin a migration on a shared Corosync ring."""
     if absent:
         yield Finding(
-            f"{manager} is not running on {', '.join(sorted(absent))}. If it started there later, it "
-            "would have quorum, be unaware of the migration and start the services a second time, which "
-            "can corrupt data",
+            f"{manager} is not running on {', '.join(sorted(absent))}. If {manager} started there later, "
+            "it would have quorum and be unaware of the migration. It would then start the services a "
+            "second time, which can corrupt data",
             f"run 'systemctl start {'pacemaker' if manager == 'Pacemaker' else 'heartbeat'}' there "
             "first, or remove the node from the cluster",
         )
@@ -127,8 +127,8 @@ def offline_node_objections(absent: Collection[str], manager: str) -> Iterator[F
 
 def _readd_advice(name: str, kind: str, how: str) -> str:
     return (
-        f"move its services to other nodes and {how}. After the migration, replace pacemaker_remote with "
-        f"Pacekeeper there and run 'crm cluster add --{kind} {name}'"
+        f"move the services of {name} to other nodes and {how}. After the migration, replace "
+        f"pacemaker_remote with Pacekeeper there and run 'crm cluster add --{kind} {name}'"
     )
 
 

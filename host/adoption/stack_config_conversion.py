@@ -41,8 +41,8 @@ def corosync_conf(name: str, config: HaConfig, ids: Mapping[str, int], addresses
     if len(families) > 1 or not 0 < len(next(iter(families))) <= LINKS_MAX:
         found = "; ".join(f"{node} has {', '.join(own) or 'none'}" for node, own in addresses.items())
         text = (
-            f"Corosync requires 1 to {LINKS_MAX} links, and every node needs an address on each link, in the "
-            "order of ha.cf"
+            f"Corosync requires 1 to {LINKS_MAX} links, and every node needs an address on each link, "
+            "listed in the same order as the links in ha.cf"
         )
         raise Failure(exit_codes.CONFIG, f"{text}: {found}")
     first, *others = sorted(ids, key=ids.__getitem__)

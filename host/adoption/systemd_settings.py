@@ -66,7 +66,8 @@ def read_pacemaker_settings(cib: Document) -> UnitSettings:
     for name in _OF_PACEMAKER:
         if (own := units().file(name)) is not None and own.is_relative_to("/etc"):
             left.append(
-                f"{own} will no longer be used. Add any settings that you still need with 'systemctl edit heartbeat'"
+                f"the systemd unit file {own} will no longer be used. Add any settings that you still "
+                "need with 'systemctl edit heartbeat'"
             )
         for path, key, value in _in_drop_ins(starters, name):
             if key in _DEPENDENCIES:

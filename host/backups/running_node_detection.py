@@ -35,7 +35,7 @@ def listen_for_heartbeats(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbe
             links = {stack.enter_context(link.socket): link.name for link in open_links(config.links, None)}
         except LinkError as error:
             raise Failure(
-                exit_codes.CONFIG, f"cannot open a cluster link from the backup on this machine: {error}"
+                exit_codes.CONFIG, f"this machine cannot open a network link that the backup's ha.cf defines: {error}"
             ) from None
         until = time.monotonic() + _BEATS * config.keepalive / 1000
         while (left := until - time.monotonic()) > 0:

@@ -42,7 +42,10 @@ def file_risks(root: Section) -> Iterator[Risk]:
     if quorum.hazard:
         yield Risk("quorum", quorum.hazard)
     if timeouts.consensus_ms < default_consensus_ms(timeouts.token_ms):
-        text = "totem.consensus is less than 1.2 times the token timeout, so a new ring may exclude healthy nodes"
+        text = (
+            "totem.consensus is less than 1.2 times the token timeout, so Corosync may exclude healthy "
+            "nodes when it forms a new membership"
+        )
         yield Risk("timing", f"{text}: raise or remove totem.consensus first")
 
 
@@ -66,7 +69,7 @@ def _lost_members(quorum: QuorumSettings, cluster: RunningCluster) -> Iterator[R
     ids = {node.name: node.id for node in quorum.nodes}
     for name in cluster.rings:
         if name not in ids:
-            text = f"{name} is online but missing from the node list, and would be lost"
+            text = f"{name} is online but missing from the node list, and would drop out of the cluster"
             yield Risk("membership", f"{text}: use 'crm cluster remove {name}'")
         elif ids[name] and ids[name] != cluster.node_ids.get(name, ids[name]):
             yield Risk("membership", f"{name} is online and would be lost if its nodeid changed: stop it first")
@@ -84,7 +87,9 @@ def _lost_quorum(quorum: QuorumSettings, ring: RingNow, offline: list[str]) -> I
         )
         yield Risk("quorum", f"{text}, and would stop all services: {way}")
     if quorum.device and ring.startup_options and not quorum.startup_errors:
-        text = f"Corosync still runs with {', '.join(ring.startup_options)}, which excludes a quorum device"
+        text = (
+            f"Corosync still runs with {', '.join(ring.startup_options)}, which cannot be combined with a quorum device"
+        )
         yield Risk(
             "quorum",
             f"{text}: run 'crm cluster restart --all' first, which stops all services unless maintenance mode is on",
@@ -96,7 +101,14 @@ def _lost_fencing(node: str, new: Timeouts, ring: RingNow, watchdog: WatchdogNow
     if watchdog is None:
         armed_ms = Timeouts(ring.token_ms, ring.consensus_ms, new.device_ms if ring.device else 0).watchdog_ms
         if new.watchdog_ms > armed_ms:
-            yield Risk("fencing", f"{text}, and older versions cannot change the timeout. Upgrade all nodes first")
+            yield Risk(
+                "fencing",
+                f"{text}, and older Pacekeeper versions cannot change the watchdog timeout. Upgrade all nodes first",
+            )
     elif watchdog.is_promised and 0 < watchdog.longest_ms < new.watchdog_ms:
         limit = f"the limit is {watchdog.longest_ms // 1000}s"
-        yield Risk("fencing", f"{text}, but {limit}. Fence any unclean node, or use shorter timeouts")
+        yield Risk(
+            "fencing",
+            f"{text}, but {limit}. Use shorter Corosync timeouts. If a node is unclean, fence it first, "
+            "because the watchdog timeout cannot be raised until then",
+        )

@@ -144,7 +144,10 @@ class Rollout:
                 raise Failure(
                     exit_codes.UNAVAILABLE,
                     text,
-                    (f"  Then repeat this command on {name}, and on one running member if there is any.",),
+                    (
+                        f"  Then repeat this command on {name}. If other members are running, also repeat it "
+                        "on one of them.",
+                    ),
                 )
 
     def remove(self, name: str, *, trial: bool = False) -> None:
@@ -170,8 +173,11 @@ class Rollout:
         more. miss_count_const is therefore set to 1 during the change.
         """
         if self.root.all("totem.key"):
-            text = "cannot rotate a key that is stored in corosync.conf. Remove totem.key, and"
-            raise Failure(exit_codes.CONFIG, f"{text} install the same key file from corosync-keygen on all nodes")
+            text = "cannot rotate a key that is stored in corosync.conf"
+            raise Failure(
+                exit_codes.CONFIG,
+                f"{text}. Remove totem.key, and install the same key file from corosync-keygen on all nodes",
+            )
         self._reject_corosync_only_nodes()
         self._refuse_risks(self.text)
         text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())

@@ -17,7 +17,7 @@ from manage.status.health import findings
 from manage.status.health_finding import REMEMBERED_S, RISK, Finding
 from manage.status.model import ClusterStatus
 
-A_FILE = not_run("this is a file, not a running cluster")
+A_FILE = not_run("the input is a CIB file, not a running cluster")
 
 
 def all_findings(

@@ -24,7 +24,9 @@ def about_files(rings: Rings) -> Iterator[Finding]:
             yield replace(finding, text=f"{node}: {ring.trouble}")
     keys = _differing_groups(rings, lambda ring: ring.key if ring.is_encrypted else b"")
     if odd := _differing_groups(rings, lambda ring: ring.conf):
-        advice = advise("On a node whose corosync.conf is correct, copy it to the others", "crm corosync push")
+        advice = advise(
+            "On a node whose corosync.conf is correct, copy the file to the other nodes", "crm corosync push"
+        )
         yield Finding.of(WRONG, "machines.corosync-differs", f"corosync.conf differs between {odd}", remedy=advice)
     elif late := {node: ring.not_in_force for node, ring in rings.items() if ring.not_in_force}:
         paths = ", ".join(dict.fromkeys(path for each in late.values() for path in each))

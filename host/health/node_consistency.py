@@ -205,7 +205,12 @@ def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
 def _update_address(new: str, unused: set[str]) -> Remedy:
     if len(unused) == 1:
         (old,) = unused
-        return advise(f"If {old} was the node's previous address, replace it", "crm cluster address", old, new)
+        return advise(
+            f"If {old} was the node's previous address, replace it with the new address",
+            "crm cluster address",
+            old,
+            new,
+        )
     return advise(f"Add a ucast line for {new} to ha.cf on those nodes, then reload each of them", "heartbeat reload")
 
 
@@ -248,7 +253,9 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         others = ", ".join(node for node, keys in held.items() if keys != usual)
         text = f"the keys in authkeys on {others} differ from those on the other nodes"
         advice = advise(
-            "On a node whose authkeys file was not edited, copy it to the others", "crm cluster copy", _AUTHKEYS
+            "On a node whose authkeys file was not edited, copy the file to the other nodes",
+            "crm cluster copy",
+            _AUTHKEYS,
         )
         yield Finding.of(WRONG, "machines.keys-differ", text, remedy=advice)
 
@@ -283,7 +290,7 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
             if alone:
                 text = f"{node} and {', '.join(alone)} exchange heartbeats on {_shared_name(link, told)}"
                 port = (
-                    ("(streamport in ha.cf, or else the link's UDP port number)")
+                    ("(set by streamport in ha.cf; by default, the same number as the link's UDP port)")
                     if told.ring is None
                     else "(694, or streamport in ha.cf)"
                 )
@@ -348,7 +355,7 @@ def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         if told.disk:
             text = f"{node} cannot save configuration changes to disk"
-            advice = advise("Free some space or remount the disk writable. Check its usage", "df", _STATE, on=node)
+            advice = advise("Free some space or remount the disk writable. Check the disk usage", "df", _STATE, on=node)
             yield Finding.of(WRONG, "machines.disk", text, told.disk, remedy=advice, node=node)
 
 

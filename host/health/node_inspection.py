@@ -276,7 +276,9 @@ def _used_elsewhere(resource: str, station: arp.AddressBinding) -> Finding | Non
         "surroundings.duplicate-address",
         f"the virtual IP {station.ip} of {resource} on {{}} is also used by another machine ({other})",
         "clients may reach the wrong machine",
-        remedy=advise("Find that MAC address in the switch's table, and remove the IP address from its machine"),
+        remedy=advise(
+            "Use the switch's MAC address table to find the other machine, and remove the virtual IP from that machine"
+        ),
         resources=(resource,),
     )
 
@@ -306,7 +308,7 @@ def _unmanaged_copies(
             summary = f"{name} is running on {{}} outside cluster control, {beside}"
             risk = "Two running copies can corrupt shared data."
             way = advise(
-                "Stop that copy by hand, or have the cluster restart the resource",
+                "Stop the extra copy by hand, or have the cluster restart the resource",
                 "crm resource refresh",
                 name,
                 risk=risk,

@@ -126,11 +126,13 @@ def _reject_conflicts(
             raise InstallError(f"{path} is diverted by {whose}: see 'dpkg-divert --list {path}'")
         if found is None and os.path.lexists(below(root, aside)):
             raise InstallError(
-                f"{aside} already exists and does not belong to a known diversion. Move it elsewhere and try again"
+                f"{aside} already exists and is not registered with dpkg-divert. Move it elsewhere and try again"
             )
         if not diversions.is_possible and not _is_free(below(root, path), ours):
             way = "remove that package, or install Pacekeeper's RPM"
-            raise InstallError(f"{path} belongs to another package and cannot be diverted without dpkg: {way}")
+            raise InstallError(
+                f"{path} belongs to another package and cannot be renamed safely without dpkg-divert: {way}"
+            )
 
 
 def _drop_outdated(diversions: Diversions, path: Path, ours: Path) -> None:

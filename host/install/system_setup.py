@@ -227,7 +227,7 @@ def _refresh_names_and_units() -> list[str]:
         try:
             command_links.place(beside_others=True, keeps_corosync=keeps_corosync)
         except InstallError as error:
-            return [f"some command names could not be linked to Pacekeeper: {error}"]
+            return [f"some links to Pacekeeper's command-line tools could not be created: {error}"]
     return []
 
 

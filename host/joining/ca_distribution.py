@@ -32,8 +32,8 @@ def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding
             return [
                 Finding(
                     text,
-                    "start a node that has this directory, or restore it from a backup. With a new CA, all "
-                    "remote nodes must join again",
+                    "start a node that has this directory, or restore it from a backup. If you create a "
+                    "new certificate authority instead, all remote nodes must join again",
                 )
             ]
         provide_authority(config)
@@ -91,8 +91,8 @@ def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
             text = f"{ran.node} and {here} have different certificates for remote nodes"
             yield Finding(
                 text,
-                f"remove {directory} only on the member that cannot connect to the remote nodes, so that it "
-                "fetches the other member's copy",
+                f"remove {directory} only on the member that cannot connect to the remote nodes. That "
+                "member then fetches the certificates from the other member",
             )
 
 

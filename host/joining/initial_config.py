@@ -9,18 +9,19 @@ from host.joining.messages import Interface
 
 DEADTIME_S = 3
 _TIMES = """\
-# A node that sends no heartbeats for deadtime is declared lost. Keep keepalive at a sixth of it if you raise it.
 keepalive {keepalive}ms
 warntime {warntime}ms
 deadtime {deadtime}
-# How long a node waits for the others at startup.
 initdead {initdead}
 """
 _WAIT_FOR_PEER = (
     "# In a two-node cluster, a starting node runs no resources until it has seen its peer.",
     "wait_for_all two",
 )
-_WAIT_FOR_ALL = ("# Prevents reinstalled machines from forming a second cluster.", "wait_for_all on")
+_WAIT_FOR_ALL = (
+    "# Wait for all nodes at startup, so that reinstalled machines cannot form a second cluster.",
+    "wait_for_all on",
+)
 _ON_COROSYNC = """\
 # Nodes, links, timeouts and quorum are configured in /etc/corosync/corosync.conf.
 engine corosync

@@ -123,7 +123,8 @@ class JoinSession:
         name = self._machine.name
         if not self._admitted:
             raise Failure(
-                exit_codes.PROTOCOL, "the joining node reported that it had started before requesting admission"
+                exit_codes.PROTOCOL,
+                "the joining node reported that it had started, but it has not been admitted to the cluster yet",
             )
         until = time.monotonic() + MEMBER_S
         while not self._cluster.is_member(name):

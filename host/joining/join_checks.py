@@ -53,7 +53,9 @@ def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Find
     apart = abs(new.clock_ms + travelled_ms // 2 - old.clock_ms)
     if apart - travelled_ms > CLOCKS_MS_MAX:
         text = f"the clocks of {new.name} and {old.name} differ by {human_duration(round(apart / 1000))}"
-        yield Finding(text, f"run '{this_family().install('chrony')}' on both to synchronise them with NTP")
+        yield Finding(
+            text, f"run '{this_family().install('chrony')}' on both machines to synchronise their clocks with NTP"
+        )
 
 
 def about_pending_edits(inviting: str, trials: Mapping[str, FilesTaken]) -> Iterator[Finding]:
@@ -65,8 +67,8 @@ def about_pending_edits(inviting: str, trials: Mapping[str, FilesTaken]) -> Iter
         yield Finding(conflict, ADVICE)
     for setting in trials[inviting].settings:
         if setting.in_file != setting.in_force:
-            text = f"ha.cf on {inviting} has {setting.name} {setting.in_file}, but {setting.in_force} is in effect"
-            yield Finding(text, "undo the edit, or apply it on all nodes first")
+            text = f"ha.cf on {inviting} sets {setting.name} to {setting.in_file}, but {setting.in_force} is in effect"
+            yield Finding(text, "undo the edit to ha.cf, or apply it on all nodes first")
 
 
 def about_paths(

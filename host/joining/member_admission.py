@@ -114,7 +114,7 @@ class MemberAdmission:
     def _check_machine(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
         other = same_but_for_case(known, new.name)
         if other:
-            text = f"the name {new.name} differs from the existing node {other} only in case"
+            text = f"the name {new.name} differs from the existing node {other} only in capitalisation"
             yield Finding(text, "run 'hostnamectl set-hostname NAME' with a different name")
         own = [interface.address for interface in new.interfaces]
         yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)

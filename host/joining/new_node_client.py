@@ -94,8 +94,8 @@ def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interfac
     if missing:
         links = ", ".join(f"{link.kind} {link.device} ({link.address}/{link.prefix})" for link in missing)
         text = (
-            f"{here.name} has no address from which it can reach {links} of {welcome.machine.name}. "
-            "Configure an address in that network"
+            f"{here.name} has no address from which it can reach the cluster link {links} of "
+            f"{welcome.machine.name}. Configure an address in that network"
         )
         if any(is_link_local(link.address) for link in missing):
             text += ". For a link-local address, the interface must have the same name on both machines"

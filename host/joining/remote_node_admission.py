@@ -51,7 +51,9 @@ def check_remote_name(document: Document, name: str, *, guest: bool) -> None:
         raise Failure(exit_codes.EXISTS, text)
     remotes = remote_nodes(document)
     if other := same_but_for_case([*(node.uname for node in nodes(document)), *remotes], name):
-        raise Failure(exit_codes.EXISTS, f"the name {name} differs from the existing node {other} only in case")
+        raise Failure(
+            exit_codes.EXISTS, f"the name {name} differs from the existing node {other} only in capitalisation"
+        )
     if name in remotes:
         if guest and not remotes[name].launcher:
             raise Failure(exit_codes.EXISTS, f"{name} is configured as a remote node, not a guest node. Omit --guest")
@@ -159,7 +161,9 @@ class RemoteAdmission:
                     setting = (
                         f"meta {known.launcher} set remote-addr" if known.launcher else f"param {self.name} set server"
                     )
-                    ways.append(f"or, if its address has changed, run 'crm resource {setting} {self._address}'")
+                    ways.append(
+                        f"or, if the remote node's address has changed, run 'crm resource {setting} {self._address}'"
+                    )
                 raise Failure(exit_codes.UNAVAILABLE, text, ("; ".join(ways),))
             time.sleep(0.2)
 

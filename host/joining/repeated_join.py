@@ -54,7 +54,10 @@ def confirm_membership(inviting: InviterConnection, token: JoinToken, directorie
     try:
         inviting.ask(Knock(PROTOCOL, token.secret, this_machine(), _proof(credential, token.secret)), Joined)
     except Unreachable:
-        raise JoinRefused("the inviting node gave no confirmation. Upgrade it if it runs an earlier version") from None
+        raise JoinRefused(
+            "the inviting node gave no confirmation that this machine has already joined. Upgrade the "
+            "inviting node if it runs an earlier version"
+        ) from None
 
 
 class MembershipConfirmation:

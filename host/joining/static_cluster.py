@@ -46,7 +46,9 @@ def parse_nodes(words: Sequence[str]) -> Nodes:
                 raise UsageError(f"--node '{word}': {each} is given twice")
             seen.add(each)
         if list(map(is_ipv6, addresses)) != list(map(is_ipv6, next(iter(nodes.values()), addresses))):
-            raise UsageError(f"--node '{word}': expected the same number and families of addresses as in '{words[0]}'")
+            raise UsageError(
+                f"--node '{word}': expected as many addresses as in '{words[0]}', with IPv4 and IPv6 in the same order"
+            )
         nodes[name] = addresses
     if len(nodes) < 2:
         raise UsageError("--node: expected one option for each node of the cluster, and at least two nodes")

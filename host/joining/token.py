@@ -46,15 +46,17 @@ class JoinToken(Struct, frozen=True):
         wanted = (size + _CHECK_BYTES) * 8 // 5
         if len(letters) != wanted:
             raise InvalidToken(
-                f"it has {len(letters)} letters and digits, but a token from 'crm cluster add' has {wanted}"
+                f"the token has {len(letters)} letters and digits, but a token from 'crm cluster add' has {wanted}"
             )
         try:
             whole = base64.b32decode(letters)
         except ValueError:
-            raise InvalidToken("it contains invalid characters; expected letters and the digits 2 to 7") from None
+            raise InvalidToken(
+                "the token contains invalid characters; expected letters and the digits 2 to 7"
+            ) from None
         content = whole[:size]
         if whole[size:] != _check(content):
-            raise InvalidToken("its checksum is wrong. Compare it with the output of 'crm cluster add'")
+            raise InvalidToken("the checksum is wrong. Compare the token with the output of 'crm cluster add'")
         return cls(content[:FINGERPRINT_BYTES], content[FINGERPRINT_BYTES:])
 
 

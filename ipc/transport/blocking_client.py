@@ -21,7 +21,7 @@ class DaemonUnreachable(Unreachable):
     def __init__(self, path: Path, reason: str) -> None:
         is_starting = path.name != _FIRST_SOCKET and _is_listening(path.with_name(_FIRST_SOCKET))
         advice = (
-            "it is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
+            "the node is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
             if is_starting
             else "is it started? ('heartbeat start')"
         )

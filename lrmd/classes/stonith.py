@@ -80,5 +80,7 @@ def _watchdog_answer(operation: Operation) -> ImmediateResult:
     if operation.action in _HARMLESS:
         return ImmediateResult(OcfExit.OK)
     return ImmediateResult(
-        OcfExit.GENERIC, f"{_WATCHDOG} does not support the action '{operation.action}', because nodes reset themselves"
+        OcfExit.GENERIC,
+        f"{_WATCHDOG} does not support the action '{operation.action}', because with watchdog fencing, "
+        "nodes reset themselves",
     )

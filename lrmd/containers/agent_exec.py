@@ -58,7 +58,9 @@ def exec_agent(words: list[str], environment: dict[str, str], interpreter: os.st
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
         shell = os.open(_SHELL, os.O_RDONLY)
         if os.path.samestat(os.fstat(shell), interpreter) or os.read(shell, 4) != b"\x7fELF":
-            raise OSError(errno.ENOENT, "the shell is not an executable binary from the container image")
+            raise OSError(
+                errno.ENOENT, "the container image has no usable shell: sh must be a binary that belongs to the image"
+            )
         os.execve(shell, ["sh", "-c", 'exec "$@"', "sh", *words], environment)
     except OSError as error:
         raise _not_executed(_SHELL, error) from None

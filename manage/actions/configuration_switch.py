@@ -133,8 +133,8 @@ def _restore_target_roles(backend: Backend, restart: WorkingCopy, *, force: bool
         cause = f"another client changed {', '.join(error.objects)}" if isinstance(error, Conflict) else error.text
         raise ActionError(
             exit_codes.ERROR,
-            f"the resources that were stopped for removal may still have target-role=Stopped: {cause}. "
-            "Check them with 'crm status'",
+            "resources were stopped so that they could be removed, and may still have "
+            f"target-role=Stopped: {cause}. Check them with 'crm status'",
         ) from None
 
 

@@ -78,13 +78,15 @@ def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
     floors.append(
         Proposal(
             BEATS * KEEPALIVE_MS_A_NODE * len(nodes),
-            f"the minimum that keeps the heartbeat rate within its limit for {len(nodes)} nodes",
+            f"the shortest deadtime that avoids excessive heartbeat traffic between {len(nodes)} nodes",
         )
     )
     for name, times in nodes.items():
         worst = worst_of(times)
         pause_ms, trip_ms = worst.pause_ms, -(-worst.round_trip_us // 1000)
-        floors.append(Proposal(MARGIN * pause_ms, f"{MARGIN} times the pause of {pause_ms} ms on {name}"))
+        floors.append(
+            Proposal(MARGIN * pause_ms, f"{MARGIN} times the longest process pause ({pause_ms} ms) measured on {name}")
+        )
         trip = f"{MARGIN} times the round trip of {trip_ms} ms from {name} to {worst.peer}"
         floors.append(Proposal(MARGIN * trip_ms, trip))
     highest = max(floors, key=lambda floor: floor.deadtime_ms)

@@ -50,7 +50,9 @@ def inspect_machine(machine: JoinedMachine, request: Inspect) -> Inspected:
     try:
         context = member_context(NodeDirectories.from_environment().config)
     except UnusableFile as error:
-        text = "only root on a member that has the cluster's certificate can inspect a remote node"
+        text = (
+            "to inspect a remote node, run this command as root on a cluster member that has the cluster's certificate"
+        )
         raise ClientError(exit_codes.INSUFFICIENT_PRIVILEGES, text, (str(error),)) from error
     try:
         return ask_machine(context, machine, request, Inspected, INSPECTION_S + CONNECT_S)

@@ -61,7 +61,10 @@ def ask_machine(
     try:
         with socket.create_connection((host, port), CONNECT_S) as bare, context.wrap_socket(bare) as tls:
             if fingerprint(tls.getpeercert(binary_form=True) or b"") != machine.certificate:
-                raise NoAnswer(f"the machine at {host} port {port} presented a different certificate")
+                raise NoAnswer(
+                    f"the machine at {host} port {port} presented a different certificate from the one "
+                    "recorded for this remote node"
+                )
             tls.sendall(encode_frame(msgspec.msgpack.encode(request)))
             deadline = time.monotonic() + timeout_s
             while (remaining_s := deadline - time.monotonic()) > 0:

@@ -51,7 +51,7 @@ def check_fencing_watchdogs(document: Document, members: Sequence[NodeFiles]) ->
             cause = f"its watchdog timeout is {watchdog.timeout_ms}ms, but {watchdog.needed_ms}ms is required"
             advice = advise("Shorten the deadtime, or use a watchdog that supports the required timeout")
         else:
-            cause = "the node is waiting for answers from a majority of the nodes"
+            cause = "the node is still waiting to hear from a majority of the cluster nodes"
             advice = advise("Check its links", "heartbeat status", on=node)
         summary = f"watchdog fencing does not work for {node}"
         yield Finding.of(RISK, "fencing.watchdog-unarmed", summary, cause, remedy=advice, node=node)

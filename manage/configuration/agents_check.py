@@ -215,9 +215,9 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
         reports.append(Report("fencing.anybody", "warning", text, "primitive", identifier))
     if standard == "stonith" and _unfences(metadata) and not _provides_unfencing(sources):
         text = (
-            "the device cuts a node off from its disks or switch ports, but access is not restored "
-            f"before resources start there. Enable unfencing: run 'crm resource meta {identifier} set "
-            "provides unfencing'"
+            "the device fences a node by cutting off its disks or switch ports. The cluster does not "
+            "restore that access before it starts resources on the node again. Enable unfencing: run "
+            f"'crm resource meta {identifier} set provides unfencing'"
         )
         reports.append(Report("fencing.provides", "warning", text, "primitive", identifier))
     return reports

@@ -62,7 +62,10 @@ def configuration_from_json(text: str, source: str) -> Element:
         for name in names:
             member = resources.pop(name, None)
             if member is None or element.tag not in CONTAINERS or member.tag == element.tag:
-                problem = f"'{name}' cannot be a member: expected a resource of this file that has no other parent"
+                problem = (
+                    f"'{name}' cannot be a member: a member must be a resource that is defined in this file "
+                    "and is not in another group, clone or bundle"
+                )
                 raise _invalid(text, source, object_id(element), problem)
             element.append(member)
     tree.root.remove(configuration)
@@ -120,7 +123,10 @@ def _add_object(tree: Tree, fields: dict[str, object]) -> Element:
             key for key in exact if key not in fields
         ]
         if different or tag != element.tag:
-            raise ValueError(f"'{(*different, 'kind')[0]}' does not match the key 'xml': make the same change in both")
+            raise ValueError(
+                f"the key '{(*different, 'kind')[0]}' does not match the object's XML in the key 'xml': make "
+                "the same change in both"
+            )
     for place, comment in enumerate(comments):
         element.insert(place, make_comment(comment))
     if kind == "fencing_topology":

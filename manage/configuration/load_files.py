@@ -73,7 +73,7 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
             continue
         if line.split()[0] in _COMMANDS:
             way = f"to execute a file of commands, run 'crm configure <{source}'"
-            problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object: {way}")
+            problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object definition: {way}")
             continue
         try:
             entries.append(LoadedObject(number, parse_line(line), tuple(remarks)))

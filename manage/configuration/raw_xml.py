@@ -42,7 +42,9 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
     inner = [e.get("id", "") for e in descendants(element) if e.tag in RESOURCES and e is not element]
     if identifier in inner:
         raise LanguageError(
-            "xml", f"the id '{identifier}' is used by both the element and a resource inside it", word=identifier
+            "xml",
+            f"the id '{identifier}' is used by both the outer XML element and a resource inside it",
+            word=identifier,
         )
     for name in inner:
         known = next((e for e in copy.find_all(name) if e.tag in RESOURCES), None)

@@ -64,7 +64,10 @@ def _cause(left: list[str], after: Document) -> str:
     if options.maintenance_mode:
         return "until maintenance-mode ends"
     if options.stonith_enabled and not fencing_devices(after):
-        return "because the cluster stops nothing while stonith-enabled is true and no fence device is configured"
+        return (
+            "because the cluster does not stop resources while stonith-enabled is true and no fence device "
+            "is configured"
+        )
     status = read_status(after)
     views = [each for view in status.resources for each in view.primitives() if base_name(each.id) in left]
     places = {node.name for view in views for node in view.nodes}

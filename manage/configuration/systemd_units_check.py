@@ -119,9 +119,10 @@ class UnitsCheck:
         for unit in dict.fromkeys(self._starters.canonical_name(name) for name in _PACKAGED[kind]):
             if self._units.has(unit) and (wanted := self._starters.autostart_cause(unit)) is not None:
                 text = (
-                    f"systemd starts {short_unit_name(unit)} with {wanted.by}, in addition to the server that this "
-                    "agent runs. Two instances can corrupt shared data. Stop and disable the unit: run "
-                    f"'systemctl disable --now {wanted.unit}' on every node"
+                    f"systemd starts {short_unit_name(unit)} automatically (through {wanted.by}), and "
+                    "this resource starts a second instance of the same server. Two instances can "
+                    "corrupt shared data. Stop and disable the unit: run 'systemctl disable --now "
+                    f"{wanted.unit}' on every node"
                 )
                 yield "agent.enabled", text
 
@@ -129,9 +130,9 @@ class UnitsCheck:
         starters = self._starters
         if (wanted := starters.autostart_cause(name)) is not None:
             yield (
-                f"systemd starts {name} with {wanted.by}, so it can run on several nodes at once and "
-                f"corrupt shared data. Disable the unit: run 'systemctl disable {wanted.unit}' on every "
-                "node"
+                f"systemd starts {name} automatically (through {wanted.by}), so the service can run on "
+                "several nodes at once and corrupt shared data. Disable the unit: run 'systemctl "
+                f"disable {wanted.unit}' on every node"
             )
         for trigger in starters.triggers(name):
             starts = f"{trigger} can start {name} on a node where the cluster has stopped it"
@@ -143,8 +144,8 @@ class UnitsCheck:
                     )
             elif trigger in starters.pulls(name) and not self._is_resource(trigger):
                 yield (
-                    f"{starts}, because the trigger stays active. Add a systemd:{trigger} resource before "
-                    "this one in a group"
+                    f"{starts}, because {trigger} stays active after the service stops. Create a "
+                    f"systemd:{trigger} resource, and list it before this resource in a group"
                 )
 
     def _is_resource(self, unit: str) -> bool:

@@ -104,7 +104,9 @@ def _why_no_member(root: Element, nesting: Nesting, member: str) -> str:
 def _check_colocation(constraint: Element, nesting: Nesting, stands_for: dict[str, list[str]]) -> Iterator[Report]:
     dependent, primary = constraint.get("rsc", ""), constraint.get("with-rsc", "")
     if all(name in stands_for and name not in nesting for name in (dependent, primary)):
-        yield _report("error", "both sides are tags or templates. Use resource sets instead", constraint)
+        yield _report(
+            "error", "both sides of the colocation are tags or templates. Use resource sets instead", constraint
+        )
     elif primary in nesting and score_or(constraint.get("score")) >= INFINITY and _is_scattered(nesting[primary]):
         text = f"the members of '{primary}' can run on different nodes (collocated=false). Refer to one member instead"
         yield _report("warning", text, constraint)
@@ -123,7 +125,7 @@ def _check_pattern(constraint: Element, nesting: Nesting) -> Iterator[Report]:
     found = [name for name in nesting if matches(constraint, name)]
     if found and all(nesting.containers(name) for name in found):
         outermost = nesting.outermost(found[0])
-        text = f"its pattern matches '{found[0]}', but patterns apply only to top-level resources"
+        text = f"the constraint's resource pattern matches '{found[0]}', but patterns apply only to top-level resources"
         yield _report("warning", f"{text}. Make it match '{outermost}'", constraint)
 
 

@@ -588,8 +588,9 @@ def _check_rules(previous: Element | None, element: Element) -> None:
         return
     raise LanguageError(
         kind_of(previous),
-        f"the set '{previous.get('id')}' already exists, and the rule would apply to all its values: use "
-        f"a new set ID, as in '{kind_of(previous)} ID: rule …'",
+        f"the attribute set '{previous.get('id')}' already exists, and the new rule would also apply to "
+        f"its existing values. Put the rule in a set with a new ID, as in '{kind_of(previous)} ID: rule "
+        "…'",
         word=previous.get("id", ""),
     )
 

@@ -204,7 +204,7 @@ class Forecaster:
         if unserved := [each.name for each in self.rehearsal.services if not each.is_served and each.state != "off"]:
             yield f"services that were omitted because they are down or not monitored: {abbreviated_list(unserved)}"
         if self._evidence.messaging is None:
-            yield "links, the arbiter and fencing test results are available only from a running cluster"
+            yield "link status, arbiter status and fencing test results are available only from a running cluster"
         elif self._evidence.messaging.engine == "corosync" and self._evidence.votes is None:
             yield (
                 "corosync.conf was not read. The prediction assumes one vote per node, and that a two-node "
@@ -316,8 +316,8 @@ class Forecaster:
             is_alone = all(name in lost for name in self._members if name != status.node)
             if is_alone and pings and not any(link.peers_heard for link in pings):
                 yield (
-                    f"{status.node} cannot reach any ping node, so it would consider itself isolated if "
-                    "the other node can reach one",
+                    f"{status.node} cannot reach any ping node. If its peer can reach a ping node, "
+                    f"{status.node} would consider itself isolated",
                     advise(
                         f"Check why {status.node} gets no reply from the address in the ha.cf line '{pings[0].name}'"
                     ),
@@ -563,7 +563,8 @@ class Forecaster:
             return _with_problems(loss, RISK, [(remark, mend), (remark, remediation_advice.SET_UP_FENCING)])
         if self._arbiter and (self._fences or self._cluster.quorum_policy not in ("ignore", "freeze")):
             remark = (
-                f"{lose} the arbiter would choose one node. Neither continues if the arbiter also depends on this link"
+                f"{lose} the arbiter would choose one node to run the services. If the arbiter is also "
+                "reached over this link, neither node would run them"
             )
             return _with_problems(loss, RISK, [(remark, mend)])
         if self._fences:

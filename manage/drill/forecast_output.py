@@ -12,7 +12,10 @@ from manage.status.health_finding import WELL
 
 HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
 SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")
-CERTAIN = "'outcome' is computed by the scheduler; the columns after it are based on past observations of the cluster"
+CERTAIN = (
+    "the 'outcome' column is computed by the scheduler; the columns after it are based on past observations "
+    "of the cluster"
+)
 
 
 def cells(loss: Loss, now: int) -> tuple[str, ...]:
@@ -75,7 +78,7 @@ def footnotes(forecast: Forecast) -> list[str]:
     known = (
         f"resource starts have been recorded since {since}"
         if forecast.starts_since
-        else ("only the resource starts in the CIB status are known, not earlier ones")
+        else ("the history of resource starts is limited to those still recorded in the CIB status section")
     )
     return [f"{CERTAIN}; {known}", *forecast.left_out]
 

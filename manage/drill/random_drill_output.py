@@ -58,7 +58,7 @@ def _finding(number: int, found: FindingGroup, seeds: int) -> Iterator[str]:
     yield from (f"    advice: {each}" for each in finding.mends)
     if not seeds:
         return
-    yield f"    in {found.seeds} of {seeds} seeds; to reproduce, run: crm cluster drill --seed {found.seed}"
+    yield f"    found in {found.seeds} of {seeds} random runs; to reproduce, run: crm cluster drill --seed {found.seed}"
     events = finding.chain
     if len(events) <= CHAIN_MAX:
         yield from chain(events)

@@ -15,7 +15,7 @@ WATCH_QUORUM_DEVICE = advise("Monitor the quorum device's host, and repair it be
 QUORUM_DEVICE = advise("Add a quorum device on a third host")
 EQUAL_VOTES = advise("Give every node the same number of votes in corosync.conf")
 STOP_WITHOUT_QUORUM = advise(
-    "Have nodes stop their services when they lose quorum",
+    "Configure the nodes to stop their services when they lose quorum",
     "crm configure property",
     "no-quorum-policy=stop",
     risk="If the cluster has no quorum now, all services stop when you make this change.",

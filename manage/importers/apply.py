@@ -32,8 +32,8 @@ def apply_proposal(copy: WorkingCopy, proposal: Proposal) -> None:
     ]
     if taken:
         text = (
-            "nothing was imported, because these ids are in use. Unless the file was already imported, free "
-            "them with 'crm configure rename OLD NEW'"
+            "nothing was imported, because these ids are in use. Check whether the file was already "
+            "imported. If it was not, rename the existing objects with 'crm configure rename OLD NEW'"
         )
         raise Failure(exit_codes.ERROR, text, tuple(taken))
     load_objects(copy, things, "update", [entry.remarks for entry in entries])

@@ -32,7 +32,8 @@ USAGES = {
     "role": ("role ID {read|write|deny [ID:] [description=…] SPEC…}…", "role operator write meta:web:target-role"),
     "acl_target": ("acl_target USER ROLE…", "acl_target joe operator"),
     "acl_group": ("acl_group GROUP ROLE…", "acl_group ops operator"),
-    "user": ("user USER {role:ROLE… | {read|write|deny SPEC…}…}   (becomes acl_target, and a role for permissions)",
+    "user": ("user USER {role:ROLE… | {read|write|deny SPEC…}…}   (stored as an acl_target; any read, write or "
+"deny rules are stored in a new role)",
              "user joe role:operator"),
     "tag": ("tag ID[:] OBJECT…", "tag stack vip web"),
     "alert": ("alert ID PATH [attributes …] [meta …] [select …] [to VALUE …]…",

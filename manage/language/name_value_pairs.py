@@ -36,7 +36,7 @@ def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
     if pair.reference:
         return ""
     if pair.name.startswith("#") and not (keyword == "attributes" and pair.name.startswith(_NODE_HEALTH)):
-        return f"'{pair.name}' cannot be a name: a comment must be on its own line"
+        return f"'{pair.name}' cannot be a name, because # starts a comment: a comment must be on its own line"
     if pair.value is not None:
         return ""
     if not _FLAG.match(pair.name) or not _can_lack_value(keyword, pair.name):

@@ -130,7 +130,7 @@ _OBSTACLES = {
         "If it may run there, delete the constraint [crm configure delete|{constraint}]",
     ),
     "dependent": (
-        "{subject} must run with this resource (colocation {constraint}) and cannot run on that node",
+        "{subject} must run with this resource (colocation {constraint}) but cannot run on that node",
         "Show the reason [crm explain|{subject}|{node}]",
     ),
     "negative": (
@@ -166,7 +166,8 @@ _CAUSES = {
         "",
     ),
     "tie-capable": (
-        "no node has enough capacity for it and its colocated resources, and {subject} has the most free capacity",
+        "no node has enough capacity for this resource together with its colocated resources; {subject} "
+        "has the most free capacity",
         "",
     ),
     "tie-migration": ("its migration to {subject} has begun", ""),
@@ -237,8 +238,8 @@ _CAUSES = {
     "no-usable-node": ("no node can run it", ""),
     "no-node": ("{subject} is not assigned to any node", "Show the reason [crm explain|{subject}]"),
     "blocked-by": ("it needs the {task} of {subject}{constraint_by}, which is blocked", ""),
-    "blocked-by-point": ("{detail} waits for other actions, and too few of them can run", ""),
-    "unrunnable": ("its node cannot run this action now", ""),
+    "blocked-by-point": ("{detail} is blocked, because too few of the actions that must precede it can run", ""),
+    "unrunnable": ("the action cannot currently run on its assigned node", ""),
     "required": ("{task} of {subject} requires it{constraint_by}", ""),
     "required-by-itself": ("another action of the same resource requires this action", ""),
     "definition-changed": ("its parameters were changed", ""),
@@ -263,7 +264,8 @@ _CAUSES = {
 
 _TICKET_RISK = "If two sites hold the ticket, its resources run at both and can corrupt data."
 _STILL_ACTIVE_RISK = (
-    "If the resource is still active and its agent reports otherwise, it runs twice and can corrupt data."
+    "If the agent reports the resource as stopped while it is still active, the resource runs twice and "
+    "can corrupt data."
 )
 _RISKS = {
     "unclean": "If {node} is declared down while it is running, its resources run twice and can corrupt data.",
@@ -326,7 +328,7 @@ _ACTIONS = {
 
 _RELATIONS = {
     "after-fencing": "that node's resources cannot start elsewhere until it is fenced",
-    "after-enough": "{constraint} requires a minimum number of preceding actions",
+    "after-enough": "{constraint} requires a minimum number of the preceding actions to complete first",
     "after-load": "capacity must be freed first",
     "after-point": "",
     "after-probe": "its current state must be known first",

@@ -14,7 +14,7 @@ from ipc.transport.safe_decoding import from_json
 from manage.status.health_finding import UNSEEN, Finding
 
 NO_DC = "there is no DC"
-RESTRICTED = "their results require read access to the whole configuration on a member"
+RESTRICTED = "the check results are available only on a cluster member, to users who may read the whole configuration"
 _WAIT_S, _POLL_S = 20.0, 0.5
 
 

@@ -58,5 +58,8 @@ def _reject_unfenced(unfenced: Sequence[str]) -> None:
     if unfenced:
         names = ", ".join(unfenced)
         raise WizardError(
-            [f"no fence device can fence {names} if the first level fails; run 'crm cluster fence-setup' first"]
+            [
+                f"no fence device can fence {names} as a fallback if the first fencing level fails; run 'crm "
+                "cluster fence-setup' first"
+            ]
         )

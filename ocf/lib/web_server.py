@@ -110,7 +110,10 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
         plan = server.plan()
         other = _server_from_pidfile(plan.pidfile, os.path.realpath(server.program))
         if other is not None and _is_other_server(call, server, other) and processes.writer_of(plan.pidfile):
-            fail(Exit.GENERIC, f"another {server.kind} server uses the pid file {plan.pidfile}. Configure another one")
+            fail(
+                Exit.GENERIC,
+                f"another {server.kind} server uses the pid file {plan.pidfile}. Configure a different pid file",
+            )
         _terminate_workers(call, server)
         plan.pidfile.parent.mkdir(parents=True, exist_ok=True)
         # Remove a stale pid file. Apache refuses to start if any process has reused the pid.

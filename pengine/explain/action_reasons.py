@@ -56,7 +56,11 @@ def why_action(cluster: Cluster, action: Action) -> Reason:
     task = action.task
     node = action.node.name if action.node is not None else ""
     if task == "cancel":
-        return Reason("cancel", detail=action.reason or "the operation does not apply to the resource's next role")
+        return Reason(
+            "cancel",
+            detail=action.reason
+            or "the operation does not apply to the role that the resource will have after this transition",
+        )
     if task == "monitor" and not action.interval_ms:
         return Reason("reprobe" if action.reason else "probe", node=node)
     if action.interval_ms:

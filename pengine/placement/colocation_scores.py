@@ -362,7 +362,11 @@ def _apply_for_group(cluster: Cluster, dependent: Resource, group: Resource, col
         member = group.children[-1] if colocation.score >= INFINITY else group.children[0]
         return apply_colocation(cluster, dependent, member, colocation)
     if colocation.score >= INFINITY:
-        cluster.note(f"constraint {colocation.id} is ignored: group {group.id} is not collocated", colocation.id)
+        cluster.note(
+            f"constraint {colocation.id} is ignored: the members of group {group.id} can run on different "
+            "nodes (collocated=false)",
+            colocation.id,
+        )
         return 0
     total = 0
     for member in group.children:

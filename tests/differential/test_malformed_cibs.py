@@ -124,7 +124,7 @@ def test_colocations_that_form_too_many_loops_are_refused(tmp_path: Path, monkey
     )
     resources = "".join(map(PRIMITIVE.format, names))
     document = CIB.format(resources=resources, constraints=constraints).encode()
-    with pytest.raises(Refused, match=r"status 78 .*form loops with more than 5000 possible paths"):
+    with pytest.raises(Refused, match=r"status 78 .*form loops that take more than 5000 steps to evaluate"):
         ask_ours(document, tmp_path)
 
 

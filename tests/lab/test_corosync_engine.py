@@ -76,7 +76,7 @@ def test_startup_errors_name_their_cause(make):
         assert list(node.processes()) == []
         return done.stderr
 
-    assert "not in nodelist; expected a node with 'name: node1'" in refusal("name: node1", "name: other")
+    assert "expected a nodelist entry that contains 'name: node1'" in refusal("name: node1", "name: other")
     assert "votequorum is not enabled" in refusal("provider: corosync_votequorum", "")
     assert "is not closed" in refusal("system {", "system {\nmore {", "check")
     assert "/etc/corosync/none" in refusal("version: 2", "version: 2\nkeyfile: /etc/corosync/none")

@@ -22,7 +22,7 @@ needs_devices = pytest.mark.skipif(
 )
 SETTINGS = ("heartbeat/corosync/quorum_settings.py", "heartbeat/corosync/timeouts.py")
 WATCHDOG = (*SETTINGS, "heartbeat/corosync/watchdog_lease.py", "heartbeat/daemon/watchdog_feeder.py")
-PROMISE = "resets this node when it is cut off"
+PROMISE = "resets this node when the node is cut off"
 
 
 def shell(node, line):

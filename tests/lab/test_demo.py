@@ -131,6 +131,6 @@ def test_loopback_console_shows_the_history_of_both_nodes(tmp_path: Path) -> Non
         while not re.search("Cluster members: .* and ", page) and time.monotonic() < deadline:
             page = subprocess.check_output([*get, f"{address.partition('/enter')[0]}/history"], text=True)
         for name in NODES:
-            assert re.search(f"History from {name} before .* is missing: the log starts at that time", page), page
+            assert re.search(f"History from {name} before .* is missing: the log has no earlier entries", page), page
     finally:
         stage.close()

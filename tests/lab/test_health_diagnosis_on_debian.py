@@ -80,7 +80,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # Started by hand on a second node.
     site.do("systemctl start apache2", "node2")
-    tells(site, r"^wrong  apache is running on node2 outside cluster control, .* on node1.*Stop that copy by hand")
+    tells(site, r"^wrong  apache is running on node2 outside cluster control, .* on node1.*Stop the extra copy")
     site.do("test ! -e /run/systemd/system/apache2.service.d; systemctl stop apache2", "node2")  # told, not touched
     assert "outside cluster control" not in site.ask("crm cluster health")
 

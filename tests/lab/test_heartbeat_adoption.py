@@ -73,7 +73,7 @@ def test_heartbeat_cluster_migrates_and_rolls_back_without_downtime(site: Site) 
         trial = block("from-heartbeat.md", "## Migrating without downtime")
         assert "postgresql" in site.do(trial, "node2")
         # The node with the services can't go first: the other one would take them over.
-        refusal = "node2 would take them over: run 'pacekeeper crm cluster adopt' on node2 first"
+        refusal = "node2 would take them over during the migration: run 'pacekeeper crm cluster adopt' on node2 first"
         assert refusal in site.ask(trial.commands[0], "node1")
         come_over(site)
 

@@ -43,7 +43,7 @@ def test_remote_node_can_join_reboot_rejoin_and_leave() -> None:
         site.configure("property stonith-enabled=false\nrsc_defaults resource-stickiness=0")
         site.do("crm cluster stop", "node2")
         line = invited(site, "node1")
-        assert "it is a member of a cluster" in site.ask(line, "node2")
+        assert "this machine is a member of a cluster" in site.ask(line, "node2")
 
         site.do("nft -f -", MACHINE, stdin=FIREWALL)
         assert "open TCP port 3121 for all members in the firewall of db7" in site.ask(line, MACHINE)

@@ -62,7 +62,7 @@ def test_isolated_node_is_reset_before_its_resources_fail_over(make_cluster: Clu
     with three_nodes(make_cluster) as cluster:
         lab = cluster.lab
         status = lab["node1"].run(["heartbeat", "status"]).stdout
-        assert "watchdog: /run/watchdog is armed, and resets this node when it is cut off" in status
+        assert "watchdog: /run/watchdog is armed, and resets this node when the node is cut off" in status
         since = boottime_ms()
         for other in ("node2", "node3"):
             lab.cut("node1", other)

@@ -35,7 +35,7 @@ def test_stashed_value_remains_only_in_the_documented_files(make_cluster: Cluste
     node.run(["crm", "-w", "resource", "start", "d"])
     assert {"cib", "pengine", "lrmd"} <= {name.partition("/")[0] for name in holders(node)}
     said = node.run(["crm", "-w", "resource", "secret", "d", "stash", "fake"]).stderr
-    assert "remains in /run/pacekeeper/lrmd until you run 'crm resource restart d' and 'crm resource refresh d'" in said
+    assert "from /run/pacekeeper/lrmd too, run 'crm resource restart d' and 'crm resource refresh d'" in said
     node.run(["crm", "-w", "resource", "restart", "d"])
     node.run(["crm", "-w", "resource", "refresh", "d"])
     lab.wait_for("only what needs the password has it", lambda: holders(node) == {"secrets/d/fake", "lrmd/values-d"})

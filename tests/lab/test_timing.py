@@ -41,7 +41,7 @@ def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_clust
         return done.returncode, done.stdout + done.stderr
 
     assert "are now measured continuously on node3" in said(ask)[1]
-    assert "not every node has measured for an hour" in said(set_them)[1]
+    assert "some nodes have less than one hour of heartbeat measurements" in said(set_them)[1]
     lab.wait_for("node3 keeps what it measures", lambda: third.file(MEASURED).exists())
     third.stop()
     assert "(node3) would rejoin with different timeouts" in said("crm -F cluster timing set 5")[1]

@@ -20,7 +20,7 @@ def test_isolated_node_is_reset_before_failover() -> None:
         site.wait_online("node2")
         site.do(block("sbd.md", "Then enable watchdog fencing"), "node2")
         for name in site.names:
-            site.says("heartbeat status", "armed, and resets this node when it is cut off", on=name)
+            site.says("heartbeat status", "armed, and resets this node when the node is cut off", on=name)
         site.says(RUNS, "job", on="node1")
         site["node1"].unplug()
         site.wait("it runs elsewhere", lambda: any("job" in site.ask(RUNS, name) for name in site.names[1:]), "node2")

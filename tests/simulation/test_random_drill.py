@@ -211,7 +211,7 @@ def test_similar_findings_are_reported_once_with_the_simplest_seed():
     assert list(random_drill_output.report(tally))[:3] == [
         "1. web",
         "    also affected: db",
-        "    in 3 of 3 seeds; to reproduce, run: crm cluster drill --seed 2",
+        "    found in 3 of 3 random runs; to reproduce, run: crm cluster drill --seed 2",
     ]
 
 

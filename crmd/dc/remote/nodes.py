@@ -269,7 +269,7 @@ class RemoteNodes:
             elif state is State.NO_LEASE and not facts[node].in_maintenance:
                 yield (
                     (
-                        f"{node} was lost in maintenance and will not stop its resources by itself. "
+                        f"{node} was lost in maintenance mode and will not stop its resources by itself. "
                         f"If you are sure that it is powered off, run: stonith_admin --confirm={node}"
                     ),
                     state_topic(node),

@@ -167,7 +167,7 @@ def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_ma
     if is_too_many:
         return f"at most {PROBES_MAX} ports can be checked"
     if any(map(_blocks, parts)):
-        return "the database would block a host that connects without logging in"
+        return "a port check connects without logging in, so the database would block this host"
     if not addresses:
         return "no IP address was found in its parameters"
     return "the service has no port of its own" if is_lent else "no port was found in its parameters"

@@ -52,8 +52,8 @@ def plan_rejoin(kind: Kind, node: str) -> RejoinPlan:
         return RejoinPlan(f"the cluster software on {node} is started over ssh", by_ssh)
     known = "does not start" if looked.reached else "is not known to start"
     text = (
-        f"you must run 'crm cluster start' on {node}, which {known} the cluster software at boot and is not "
-        "reachable over ssh"
+        f"you must run 'crm cluster start' on {node}. That node {known} the cluster software at boot, "
+        "and it is not reachable over ssh"
     )
     return RejoinPlan(text)
 

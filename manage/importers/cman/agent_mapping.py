@@ -141,8 +141,8 @@ def _network_filesystem(resource: Resource, _service: Sequence[Resource], builde
 def _volumes(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     group = resource.tag.needed("vg_name")
     text = (
-        "set up LVM system IDs, which now control the ownership of a volume group instead of tags or clvmd; "
-        "see lvmsystemid(7)"
+        "set up LVM system IDs as described in lvmsystemid(7). The system ID now determines which node "
+        "owns a volume group. LVM tags and clvmd are no longer used for this"
     )
     builder.note(Verdict.TO_DO, resource.tag.place, text)
     parameters = {"vgname": group, "lvname": resource.tag.text("lv_name"), "vg_access_mode": "system_id"}
@@ -201,7 +201,9 @@ def _nfs_client(resource: Resource, _service: Sequence[Resource], builder: Propo
 def _exported(resource: Resource) -> str:
     if directory := resource.inherited("path", "mountpoint"):
         return str(PurePosixPath(directory))
-    raise resource.use.error("expected the attribute path or an enclosing <fs>")
+    raise resource.use.error(
+        "expected a 'path' attribute or an enclosing <fs> element to specify the directory to export"
+    )
 
 
 def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
@@ -211,7 +213,8 @@ def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalB
     builder.note(
         Verdict.DIFFERS,
         tag.place,
-        f"{file} is used unchanged: its Listen lines are no longer set to the service's addresses",
+        f"{file} is used unchanged: unlike rgmanager, the cluster does not rewrite its Listen lines with "
+        "the service's IP addresses",
     )
     options = f"-D{quote(resource.name)} -d {quote(root)} {tag.text('httpd_options')}".strip()
     parameters = {"configfile": file, "httpd": tag.text("httpd"), "options": options}
@@ -245,7 +248,8 @@ def _postgres(resource: Resource, _service: Sequence[Resource], builder: Proposa
     builder.note(
         Verdict.DIFFERS,
         tag.place,
-        f"{file} is used unchanged: listen_addresses is no longer set to the service's addresses",
+        f"{file} is used unchanged: unlike rgmanager, the cluster does not set listen_addresses to the "
+        "service's IP addresses",
     )
     parameters = {
         "config": file,

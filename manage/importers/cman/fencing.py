@@ -226,8 +226,8 @@ def _extend_timeouts(use: _DeviceEntry, timeout_s: int, builder: ProposalBuilder
         builder.note(
             Verdict.DIFFERS,
             use.tag.place,
-            f"{use.name} gets a timeout of {use.longest_s} s to cover its configured waits; cman's "
-            "fenced had no timeout",
+            f"{use.name} gets a timeout of {use.longest_s} s to cover the delays in its parameters; "
+            "cman's fence daemon had no timeout",
         )
 
 
@@ -239,7 +239,10 @@ def _parameter_names(agent: str) -> set[str]:
 def _note_different_nodename(use: _DeviceEntry, node: str, builder: ProposalBuilder) -> None:
     if (name := use.tag.values.get("nodename", node)).lower().partition(".")[0] != node.lower().partition(".")[0]:
         builder.note(
-            Verdict.TO_DO, use.tag.place, f"test {use.agent}: it now receives the cluster node name instead of {name}"
+            Verdict.TO_DO,
+            use.tag.place,
+            f"test {use.agent}: after the import, this fence agent receives the cluster node name as its "
+            f"target instead of {name}",
         )
 
 

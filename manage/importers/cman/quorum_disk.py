@@ -60,11 +60,11 @@ def convert_quorum_disk(
     else:
         disk = quote(tag.text("device", "DISK") if "label" not in tag.values else "DISK")
         text = (
-            "replace node eviction through the quorum disk with SBD; see 'crm script show sbd' for its "
-            "requirements. This overwrites the disk, so stop qdiskd first. Run 'crm sbd device add "
-            f"{disk}', {_RESTART}, and run 'crm script run sbd devices={disk}'. If you do this before "
-            "the import, SBD becomes each node's last fencing level. Otherwise, add it to "
-            "fencing_topology for each node that has levels"
+            "the quorum disk no longer evicts failed nodes, so set up SBD instead; see 'crm script show "
+            "sbd' for its requirements. Setting up SBD overwrites the disk, so stop qdiskd first. Run "
+            f"'crm sbd device add {disk}', {_RESTART}, and run 'crm script run sbd devices={disk}'. If "
+            "you do this before the import, SBD becomes each node's last fencing level. Otherwise, add "
+            "SBD to fencing_topology for each node that has levels"
         )
         builder.note(Verdict.TO_DO, tag.place, text)
     if heuristics and tag.flag("reboot", default=True) and services:
@@ -74,7 +74,8 @@ def convert_quorum_disk(
             builder.note(
                 Verdict.NO_COUNTERPART,
                 heuristic.place,
-                "a heuristic whose failure only removes the quorum disk's votes from its node is not imported",
+                "this quorum disk heuristic is not imported, because its failure only caused a node to "
+                "lose the quorum disk's votes",
             )
     tag.mark_handled()
 

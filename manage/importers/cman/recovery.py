@@ -35,26 +35,30 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
         builder.note(
             Verdict.DIFFERS,
             tag.place,
-            "recovery=restart-disable: restarts are unlimited, and a failed start leaves the resource stopped",
+            "recovery=restart-disable: after the import, a failed resource is restarted any number of "
+            "times, but a failed start leaves the resource stopped",
         )
         return Recovery(stops_after="start")
     restarts, expiry_s = tag.number("max_restarts"), tag.seconds("restart_expire_time")
     if policy == "disable":
         text = (
-            "recovery=disable: only the failed resource and the later group members stop, until you run "
-            "'crm resource cleanup'"
+            "recovery=disable: after the import, a failure stops only the failed resource and the "
+            "resources after it in its group. They stay stopped until you run 'crm resource cleanup'"
         )
         builder.note(Verdict.DIFFERS, tag.place, text)
         return Recovery(stops_after="monitor")
     if policy == "relocate":
         ban_s = _BAN_WITH_FAILBACK_S if fails_back else _BAN_S
         then = "fails back to it" if fails_back else "may use it again"
-        text = f"recovery=relocate: a service leaves the node at its first failure, and {then} {ban_s} s later"
+        text = (
+            "recovery=relocate: after the import, a service moves off a node the first time it fails there, "
+            f"and {then} {ban_s} s later"
+        )
         builder.note(Verdict.DIFFERS, tag.place, text)
         return Recovery(_limit(0, ban_s))
     text = (
-        "recovery=restart: only the failed resource and the later group members restart. After a failed "
-        "start, the node is avoided"
+        "recovery=restart: after the import, only the failed resource and the resources after it in its "
+        "group restart. After a failed start, the resource is banned from that node"
     )
     builder.note(Verdict.DIFFERS, tag.place, f"{text} until you run 'crm resource cleanup' or failure-timeout expires")
     if restarts <= 0:
@@ -62,7 +66,8 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
     builder.note(
         Verdict.DIFFERS,
         tag.place,
-        "max_restarts applies to each resource separately, and the expiry time is measured from its last failure",
+        "after the import, max_restarts applies to each resource separately, and restart_expire_time is "
+        "measured from the resource's last failure",
     )
     return Recovery(_limit(restarts, expiry_s))
 
@@ -73,7 +78,8 @@ def _subtree_recovery(head: Resource, policy: str, builder: ProposalBuilder) -> 
         builder.note(
             Verdict.SAME,
             use.place,
-            "an independent subtree of resources restarts separately, and moves with its service",
+            "resources marked with __independent_subtree restart without the rest of their service, but "
+            "still move with the service",
         )
         if policy != "relocate":
             return Recovery()

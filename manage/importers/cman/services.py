@@ -152,7 +152,7 @@ def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member
                     way = ", or give the services restricted domains without a common node" if found.is_per_node else ""
                     where = f"'{other.root.name}' (line {its.resource.use.place.line})"
                     raise member.resource.use.error(
-                        f"{found.claim} is also in {where}: use it in only one service{way}"
+                        f"{found.claim} is also used by the service {where}: use it in only one service{way}"
                     )
                 service.has_twin = other.has_twin = True
             others.append((service, member))
@@ -204,7 +204,7 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: 
             builder.note(
                 Verdict.TO_DO,
                 mount.resource.tag.place,
-                f"{text}: make sure that it does not depend on that resource on any node",
+                f"{text}: make sure that the mount does not depend on that resource on any node",
             )
             for service in users:
                 service.is_unfinished = True
@@ -218,7 +218,7 @@ def _note_drbd_order(drbd: _Member, service: _Service, builder: ProposalBuilder)
             builder.note(
                 Verdict.TO_DO,
                 drbd.resource.use.place,
-                f"{text}: make sure that it does not depend on that resource on either node",
+                f"{text}: make sure that DRBD does not depend on that resource on either node",
             )
 
 
@@ -247,7 +247,8 @@ class _Clones:
             if found.claim not in self._mounts:
                 self._mounts[found.claim] = self._clone(member, "interleave=true")
                 text = (
-                    "a shared or permanent mount is active on all nodes of its services, and must not be in /etc/fstab"
+                    "a filesystem that several services share, or that stays mounted, is now mounted on "
+                    "every node that can run its services. Do not list it in /etc/fstab"
                 )
                 self._builder.note(Verdict.DIFFERS, member.resource.tag.place, text)
                 if kind == "clusterfs":
@@ -412,7 +413,10 @@ def _depend(service: _Service, services: dict[str, _Service], builder: ProposalB
 def _exclude(services: list[_Service], builder: ProposalBuilder) -> None:
     exclusive = [service for service in services if service.root.tag.flag("exclusive")]
     if len(exclusive) * len(services) > _MOST_EXCLUSIONS:
-        text = f"{len(exclusive)} exclusive services of {len(services)} need more than {_MOST_EXCLUSIONS} constraints"
+        text = (
+            f"too many exclusive services ({len(exclusive)} of {len(services)}): keeping them apart from the "
+            f"other services would need more than {_MOST_EXCLUSIONS} constraints"
+        )
         raise exclusive[0].root.tag.error(text)
     others = {service.id: service for service in services}
     for service in reversed(exclusive):

@@ -107,7 +107,10 @@ def _ids(source: Source, nodes: Sequence[str], remarks: list[PreviewNote]) -> di
     if not named or any(short_name(node) in named for node in nodes):
         return {node: short_name(node) for node in nodes}
     if len(named) > len(nodes):
-        text = f"the file has conditions for @{', @'.join(named)}: expected node names ({', '.join(nodes)}) after the @"
+        text = (
+            f"the file has conditional lines for @{', @'.join(named)}: each @ must be followed by the name "
+            f"of a cluster node ({', '.join(nodes)})"
+        )
         raise NotImported((Place(source.name), text))
     ids = dict(zip(nodes, [*named, *map(short_name, nodes[len(named) :])], strict=True))
     whose = ", ".join(f"@{name} is assumed to mean {node}" for node, name in zip(nodes, named, strict=False))
@@ -115,7 +118,8 @@ def _ids(source: Source, nodes: Sequence[str], remarks: list[PreviewNote]) -> di
         PreviewNote(
             Verdict.TO_DO,
             Place(source.name),
-            f"{whose}; if this is wrong, use the node names after the @ in the file's conditional lines",
+            f"{whose}; if this is wrong, change each @ID prefix in the file to @NODE, where NODE is the "
+            "cluster node name",
         )
     )
     return ids

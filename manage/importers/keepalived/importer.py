@@ -80,8 +80,8 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
         each for node in service.nodes for each in service.instances_on(node) if each.peers >= len(service.nodes)
     ):
         text = (
-            f"{instance.name} has more peers than nodes in the cluster: stop keepalived on the other "
-            "peers, or they will also claim the virtual IPs"
+            f"{instance.name} has VRRP peers outside the cluster: stop keepalived on those peers, or "
+            "they will also claim the virtual IPs"
         )
         objects.note(Verdict.TO_DO, instance.place, text)
     placement.constrain(service, group, len(parts))

@@ -87,12 +87,15 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
             require_script(
                 node, command.place, command.words, "".join(command.account[:1]), NOTIFY_SCRIPT_ADVICE, objects
             )
-            text = "an alert runs the notify scripts through sudo, with the same arguments and user as before"
+            text = (
+                "a cluster alert now runs keepalived's notify scripts through sudo, with the same arguments "
+                "and user as before"
+            )
             objects.note(Verdict.SAME, command.place, text)
     text = (
-        "notify scripts run sequentially. FAULT is reported when a failed check makes a node lose its "
-        "virtual IPs or is found at startup, but not when a check fails on a backup node. A node that "
-        "shuts down reports BACKUP before STOP"
+        "notify scripts run sequentially. They receive FAULT when a node loses its virtual IPs because "
+        "of a failed check, or when a check fails at startup. They do not receive FAULT when a check "
+        "fails later on a backup node. A node that shuts down reports BACKUP before STOP"
     )
     objects.note(Verdict.DIFFERS, None, text)
 

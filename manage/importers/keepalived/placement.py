@@ -67,7 +67,8 @@ class Placement:
             self._track(key, by_node)
         if checks:
             text = (
-                "tracked checks run as clones that set node attributes; virtual IPs start once the checks have a result"
+                "keepalived's tracked checks are imported as clones that store their results in node "
+                "attributes. Virtual IPs start only after the first results are available"
             )
             objects.note(Verdict.SAME, None, text)
 
@@ -241,7 +242,10 @@ class Placement:
             self._objects.note(Verdict.SAME, each.place, text)
             if each.weight and not 1 <= service.instances_on(node)[0].priority + each.weight < OWNER:
                 self._objects.note(
-                    Verdict.DIFFERS, each.place, "the sum of priority and weights is not limited to the range 1 to 254"
+                    Verdict.DIFFERS,
+                    each.place,
+                    "after the import, the sum of the VRRP priority and the check weights is no longer "
+                    "limited to the range 1 to 254",
                 )
 
 
@@ -345,7 +349,8 @@ def _note_priorities(service: Service, priorities: dict[str, int], objects: Reso
         objects.note(
             Verdict.DIFFERS,
             instance.places["preempt_delay"],
-            f"{text}Only the preferred node's value is used, and only if that node preempts",
+            f"{text}Only the preferred node's preempt_delay is used, and it has no effect if preemption "
+            "is disabled on that node",
         )
     for router in service.routers[1:]:
         if sorted(priorities, key=lambda node: -router[node].priority) != order:

@@ -156,17 +156,23 @@ class Reader:
             path = os.path.join(glob.escape(os.path.dirname(self._source.name)), pattern.removeprefix(f"{HOME}/"))
         names = [name for each in _choices(place, path) for name in sorted(glob.glob(each)) if os.path.isfile(name)]
         if not names and not re.search(r"[*?\[{]", pattern):
-            raise NotImported((place, f"include {pattern}: there is no file {path}; copy the whole directory"))
+            raise NotImported(
+                (
+                    place,
+                    f"include {pattern}: there is no file {path}; copy the whole directory that contains "
+                    "keepalived.conf, and import from that copy",
+                )
+            )
         if not names:
             text = (
-                f"no file matches {path}: if the node has such files, copy its whole directory and import "
-                "from that copy"
+                f"no file matches {path}: if these included files exist on the original node, copy that "
+                "node's whole keepalived directory and import from that copy"
             )
             self._remarks.append(PreviewNote(Verdict.TO_DO, place, text))
         elif self._is_copy and os.path.isabs(pattern) and not pattern.startswith(f"{HOME}/"):
             text = (
-                f"{pattern} was read from this machine: if another node's version differs, copy that file "
-                "here and change this include to its path"
+                f"the included file {pattern} was read from this machine. If the file is different on "
+                "another node, copy that version to this machine and point the include line to the copy"
             )
             self._remarks.append(PreviewNote(Verdict.TO_DO, place, text))
         for name in names:
@@ -180,7 +186,13 @@ class Reader:
 def _choices(place: Place, pattern: str) -> list[str]:
     """Expand `{a,b}` alternatives in an include pattern."""
     if pattern.count(",") > _DEPTH_MAX // 2:
-        raise NotImported((place, f"include: more than {_DEPTH_MAX // 2} commas between braces"))
+        raise NotImported(
+            (
+                place,
+                f"include: the file pattern has too many alternatives (more than {_DEPTH_MAX // 2} commas "
+                "between braces)",
+            )
+        )
     found = re.search(r"\{([^{}]*,[^{}]*)\}", pattern)
     if found is None:
         return [pattern]

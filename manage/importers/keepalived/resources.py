@@ -76,7 +76,10 @@ def _vmacs(router: Router, objects: ResourceBuilder) -> list[str]:
             place,
             f"the virtual MAC address {usual['mac']} also fails over, on the interface {usual['name']}",
         )
-        text = "the VMAC interface exists only on the active node, and fails to start if the switch drops its frames"
+        text = (
+            "the virtual MAC interface exists only on the active node. Its resource fails to start if the "
+            "network switch drops frames from the virtual MAC address"
+        )
         objects.note(Verdict.DIFFERS, place, text)
     return found
 

@@ -274,7 +274,8 @@ class Settings:
             self._note(
                 Verdict.DIFFERS,
                 first.place,
-                "init_file does not create the file; its initial value is used while the file is missing",
+                "after the import, init_file does not create the tracked file. The init_file value is "
+                "used for as long as that file is missing",
             )
             if first.words[1:2] not in ([], ["overwrite"]):
                 parameters["missing"] = str(first.number(-(2**31), 2**31))
@@ -368,7 +369,10 @@ class Settings:
                 instance.tracked.append(each)
             elif each.weight or "dont_track_primary" in entries:
                 self._note(
-                    Verdict.SAME, each.place, "keepalived ignores track_interface of an instance's own interface"
+                    Verdict.SAME,
+                    each.place,
+                    "this track_interface entry is ignored, as in keepalived, because it names the VRRP "
+                    "instance's own interface",
                 )
         if instance.priority == OWNER:
             self._without_weights(instance, f"with priority {OWNER}", is_owner=True)
@@ -426,8 +430,8 @@ class Settings:
         instance.addresses = list(found.values())
         for address in (each for each in advertised if each.is_ipv6 != advertised[0].is_ipv6):
             text = (
-                f"{address.ip} is added; keepalived 2.2 ignored it because the first address has a different "
-                "address family"
+                f"{address.ip} is imported as a virtual IP, although keepalived 2.2 ignored it because "
+                "the instance's first address has a different address family"
             )
             self._note(Verdict.DIFFERS, address.place, text)
         instance.routes = [network.route(line) for line in lines("virtual_routes")]
@@ -469,7 +473,10 @@ class Settings:
             [each for each in block.inner if each.keyword not in self.instances], _GROUP_KEYWORDS
         )
         for line in bare:
-            text = f"{name} is imported as a sync group; keepalived 2.2 ignored members outside 'group {{ }}'"
+            text = (
+                f"{name} is imported as a sync group, although keepalived 2.2 ignored members that are "
+                "listed outside the 'group { }' block"
+            )
             self._note(Verdict.DIFFERS, line.place, text)
         members = []
         for line in (*bare, *(entries["group"].inner if "group" in entries else ())):

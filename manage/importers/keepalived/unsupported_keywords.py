@@ -65,7 +65,7 @@ _NOTES = (
     (
         r"(startup|shutdown)_script",
         Verdict.TO_DO,
-        "{word} is not run: convert it to a systemd unit that is ordered before heartbeat.service",
+        "{word} is not run after the import: convert it to a systemd unit that is ordered before heartbeat.service",
     ),
 )
 _IGNORED = re.compile(

@@ -62,7 +62,10 @@ class VirtualServers:
             Verdict.DIFFERS, None, f"{other}receives traffic until its first check, unless 'alpha' is set"
         )
         if lacking := [node for node in service.nodes if node not in servers]:
-            cause = f"{service.name} has virtual servers, but none on {', '.join(lacking)}: expected them in each file"
+            cause = (
+                f"{service.name} has virtual servers on some nodes, but none on {', '.join(lacking)}: define "
+                "them in every node's keepalived.conf"
+            )
             raise NotImported((next(iter(servers.values()))[0].place, cause))
         by_node = {node: servers[node] for node in service.nodes}
         return [self._resource(self._objects.new_id(f"{group}-servers"), f"ipvs-{group}", by_node, text)]

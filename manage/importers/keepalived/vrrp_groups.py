@@ -51,7 +51,7 @@ def services(machines: dict[str, Settings], remarks: list[PreviewNote]) -> list[
             for router in (*members, *service.routers):
                 is_other = service_of.setdefault(id(router), service) is not service
                 if is_other or len(members) != len(service.routers) or router.keys() != members[0].keys():
-                    text = f"the sync group {group.name} does not have the same instances on all machines"
+                    text = f"the sync group {group.name} does not have the same VRRP instances on all machines"
                     raise NotImported((router[next(iter(router))].place, text))
             if {*map(id, members)} != {*map(id, service.routers)}:
                 raise NotImported((members[0][node].place, f"the sync group {group.name} differs between the machines"))
@@ -97,7 +97,10 @@ def _compare(first: Instance, second: Instance, is_one_machine: bool, remarks: l
         )
         raise NotImported((second.place, text))
     if first.router_id != second.router_id:
-        text = f"{second.name} has a different virtual_router_id in {first.place}, so both machines were MASTER"
+        text = (
+            f"{second.name} has a different virtual_router_id in {first.place}, so under keepalived both "
+            "machines were MASTER at the same time"
+        )
         remarks.append(PreviewNote(Verdict.DIFFERS, second.place, f"{text}; now only one node has the virtual IPs"))
     if (first.vmac is None) != (second.vmac is None):
         raise NotImported((second.place, f"use_vmac must be set both here and in {first.place}, or in neither"))

@@ -111,7 +111,7 @@ class _FencingTopologies(Kind[FencingTopology]):
         for token in tokens_of(tree):
             if token.type == "DEVICES":
                 if token.startswith(",") or token.endswith(","):
-                    why = "devices of one level are joined without spaces, as in a,b"
+                    why = "separate the devices of one fencing level with commas and no spaces, as in a,b"
                     raise TransformError(f"'{token}' is not allowed here: {why}", token)
                 found = True
                 key = series_of(kind, target)

@@ -159,7 +159,7 @@ def test_random_configure_commands(seed: int) -> None:
         ("configure primitive x ocf:pacekeeper:Dummy faek=1", False, "does not know the parameter"),
         ("configure; erase; property stonith-enabled=false", True, "stop resources before you remove them"),
         ("configure import n1=keepalived.conf", True, "the nodes are not ready"),
-        ("configure; node n4; node n5", True, "votes change one node at a time"),
+        ("configure; node n4; node n5", True, "only one voting node can be added or removed at a time"),
         ("configure primitive x ocf:pacekeeper:Dummy; resource stop x; configure tag t x", False, ""),
         ("cib new; configure tag t a; cib commit", False, "committed"),
         ("node add n4", True, "is not in the cluster yet"),
@@ -192,7 +192,7 @@ def test_quorum_is_required_unless_forced() -> None:
 def test_requests_that_act_never_reach_the_controller() -> None:
     cluster = cluster_with(*BASE)
     for line in ("node fence n2", "node clearstate n2", "resource refresh a", "resource restart a"):
-        assert "this command requests an action from the cluster" in crm(cluster, line, dry_run=True, force=True).err
+        assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
 
 
 def test_an_older_controller_gives_a_partial_check_with_a_warning() -> None:

@@ -259,7 +259,7 @@ def test_status_changes_are_not_validated() -> None:
         (Request("modify", section="nonsense", xml=b"<x/>"), "section 'nonsense' is unknown"),
         (Request("create", section="nonsense", xml=b"<x/>"), "no section 'nonsense'"),
         (Request("replace", xpath="//nothing", xml=b"<x/>"), "//nothing matches nothing"),
-        (Request("modify", xpath="//[", xml=b"<x/>"), "not found in the matches of //\\["),
+        (Request("modify", xpath="//[", xml=b"<x/>"), "elements that match the XPath //\\["),
         (Request("patch", xml=b"<diff format='1'/>"), "must contain a non-empty <diff-removed> or <diff-added>"),
         (Request("patch", xml=b"<diff format='3'/>"), "format '3' is not supported"),
         (Request("patch", xml=b"<x/>"), "a patch must be a <diff> element"),

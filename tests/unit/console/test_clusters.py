@@ -34,7 +34,7 @@ def test_each_cluster_shows_its_health_or_a_connection_error(tmp_path: Path) -> 
             )
             assert "no console is running there" in mail["silent"][0]
             assert (old["tone"], old["sentence"]) == (odd["tone"], odd["sentence"]) == ("wrong", "Status unavailable")
-            assert "add that cluster's ca.pem" in odd["silent"][0]
+            assert "add the other cluster's CA certificate" in odd["silent"][0]
             assert TOKEN not in (await browser.get("/clusters")).text
 
     asyncio.run(play())

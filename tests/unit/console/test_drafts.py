@@ -197,7 +197,7 @@ def test_syntax_errors_are_reported_and_preserve_input(editor: Editor) -> None:
         (
             "xml",
             '<primitive id="web"><primitive id="web"/></primitive>',
-            "used by both the element and a resource inside it",
+            "used by both the outer XML element and a resource inside it",
         ),
         ("xml", '<!DOCTYPE a [<!ENTITY b SYSTEM "file:///etc/hostname">]><primitive id="&b;"/>', "nvalid XML"),
         ("xml", "<cib/>", "<cib> is not an object of the configuration"),

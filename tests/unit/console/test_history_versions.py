@@ -195,7 +195,7 @@ def test_a_version_archived_on_another_node_can_be_undone(tmp_path: Path) -> Non
     alpha.cib.write_text(document)
     assert "archived on beta" in words(alpha.get("/history/versions").text)
     page = words(alpha.get("/history/versions/0.3").text)
-    assert "changed a password of power, which is only available on beta" in page
+    assert "changed a password of power, and the old password is only available on beta" in page
     assert "Undo this change" not in page
     assert alpha.get("/act?action=version.take-back&name=0.3").status_code == 403
     assert "Done" in order(alpha, "/history/versions/0.2", "Undo this change")

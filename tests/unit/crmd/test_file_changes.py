@@ -153,7 +153,7 @@ def test_change_rejected_by_one_member_is_applied_nowhere(cluster: Stage, files:
     files.data["n2"] = b"auth 7\n1 sha1 old\n7 sha1 by-hand\n"
     with pytest.raises(ClientError) as caught:
         Tool(cluster, "n1").change_files(AddNode("n4"))
-    assert caught.value.details == ("n2 would use key 7 in authkeys, which would be missing on n1, n3",)
+    assert caught.value.details == ("n2 would use key 7 in authkeys, but that key would be missing on n1, n3",)
 
 
 def test_member_without_support_for_file_changes_is_not_awaited(cluster: Stage) -> None:

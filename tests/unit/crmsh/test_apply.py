@@ -314,7 +314,7 @@ def test_json_export_keeps_order_types_rules_and_precedence(site: Site) -> None:
     assert site.crm("configure get_property batch-limit").out == "2\n"
     site.matches(json.dumps({"objects": list(objects.values())}, sort_keys=True))
     objects["db"]["params"]["fake"] = "edited"
-    assert "'params' does not match the key 'xml'" in site.rejects(json.dumps(list(objects.values())))
+    assert "'params' does not match the object's XML" in site.rejects(json.dumps(list(objects.values())))
 
 
 def test_load_reads_json(site: Site) -> None:

@@ -271,8 +271,8 @@ TAGS = '<tag id="t"><obj_ref id="p"/></tag><tag id="u"><obj_ref id="fencing"/></
             '<rsc_location id="x" rsc="u" node="n1" score="1"/>',
             "'u' expands to 'fencing', and the referenced object is",
         ),
-        ('<rsc_colocation id="x" rsc="v" with-rsc="v" score="1"/>', "both sides are tags"),
-        ('<rsc_location id="x" rsc-pattern="^p$" node="n1" score="1"/>', "its pattern matches 'p'"),
+        ('<rsc_colocation id="x" rsc="v" with-rsc="v" score="1"/>', "both sides of the colocation are tags"),
+        ('<rsc_location id="x" rsc-pattern="^p$" node="n1" score="1"/>', "resource pattern matches 'p'"),
     ],
 )
 def test_ineffective_constraint_never_passes_the_checks(

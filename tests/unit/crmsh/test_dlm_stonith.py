@@ -89,7 +89,9 @@ def test_wait_for_the_cluster_to_fence_is_bounded(cluster) -> None:
 def test_failed_fencing_returns_failure_and_is_logged(cluster) -> None:
     cluster.refusal = ClientError(exit_codes.ERROR, "no device can fence n2")
     assert (dlm_stonith.main([]), len(cluster.asked)) == (exit_codes.ERROR, 1)
-    assert cluster.logged == ["the locks of node 7 stay blocked: no device can fence n2"]
+    assert cluster.logged == [
+        "node 7 is not confirmed as fenced, so its DLM locks stay blocked: no device can fence n2"
+    ]
 
 
 def test_result_lost_in_a_dc_change_is_recovered(cluster) -> None:

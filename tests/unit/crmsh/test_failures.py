@@ -106,7 +106,7 @@ def test_health_lists_problems_and_remedies_by_severity(cib: Path) -> None:
         "Configure a fencing device: run 'crm cluster fence-setup'",
         "risk   web is not monitored: the cluster will not notice if it fails. "
         "Add a monitor: run 'crm configure monitor web 30s'",
-        "?      the checks on the nodes were not run: this is a file, not a running cluster",
+        "?      the checks on the nodes were not run: the input is a CIB file, not a running cluster",
         "well   the partition has quorum",
         "well   the configuration is valid",
         "well   no constraints are left over from a move or ban",

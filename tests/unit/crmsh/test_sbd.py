@@ -129,7 +129,7 @@ def test_node_that_does_not_watch_a_fencing_disk_is_reported(root: Path) -> None
     watch(root, "one", nodes=("alpha",))
     ran = run(root / "cib.xml", "sbd status")
     assert ran.failed
-    assert f"beta does not watch {root}/one, so 'kill' would report it as fenced while it keeps running" in ran.err
+    assert f"beta does not watch {root}/one, so fence device 'kill' would report the node as fenced" in ran.err
     run(root / "cib.xml", "resource stop kill")
     assert not run(root / "cib.xml", "sbd status").failed
     watch(root, "one")
@@ -230,7 +230,7 @@ def test_agent_timeout_covers_msgwait(root: Path) -> None:
         assert (ran.failed, "'crm resource param kill set power_timeout 36'" in ran.err) == (failed, True)
     run(root / "cib.xml", "resource param kill delete power_timeout")
     ran = run(root / "cib.xml", "sbd status")
-    assert (ran.failed, "an earlier version, 'kill' times out after only 30 s" in ran.err) == (False, True)
+    assert (ran.failed, "version, fence device 'kill' times out after only 30 s" in ran.err) == (False, True)
 
 
 def test_wizard_reads_msgwait_from_the_disk(root: Path) -> None:

@@ -408,6 +408,6 @@ def test_kdump_precedes_all_existing_fencing_levels(before: str, n1: str, n2: st
 
 def test_kdump_is_rejected_without_a_fallback_device() -> None:
     copy = with_devices(DEVICES[2])
-    with pytest.raises(WizardError, match="no fence device can fence n1 if the first level fails"):
+    with pytest.raises(WizardError, match="no fence device can fence n1 as a fallback if the first fencing level"):
         apply_wizard(copy, fill(load("kdump"), {}))
     assert copy.find("kdump") is None

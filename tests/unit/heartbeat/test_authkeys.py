@@ -48,13 +48,13 @@ def test_weak_methods_are_accepted_with_a_loud_warning(line: str, warning: str) 
 MALFORMED = [
     ("1 sha1 x", "authkeys: error: no auth line; expected `auth N`, naming the key to use"),
     ("auth 1", "authkeys:1: error: auth: undefined key number: '1'; expected a line `1 METHOD KEY`"),
-    ("auth", "authkeys:1: error: auth: invalid value; expected auth N, with the number of a key from 1 to 15"),
+    ("auth", "authkeys:1: error: auth: invalid value; expected a line 'auth N', where N is a key number from 1 to 15"),
     ("auth x\n1 sha1 x", "authkeys:1: error: auth: invalid value: 'x'; expected auth N"),
     ("auth 0\n1 sha1 x", "authkeys:1: error: auth: invalid value: '0'; expected auth N"),
     ("auth 1 2\n1 sha1 x", "authkeys:1: error: auth: invalid value: '1 2'; expected auth N"),
     ("auth 1\nauth 1\n1 sha1 x", "authkeys:2: error: duplicate auth line (first on line 1); expected one auth line"),
     ("auth 16\n16 sha1 x", "authkeys:2: error: invalid key number: '16'; expected a number from 1 to 15"),
-    ("auth 1\n1 sha1", "authkeys:2: error: key 1: the secret is missing; expected 1 sha1 KEY"),
+    ("auth 1\n1 sha1", "authkeys:2: error: key 1: the secret is missing; expected a line of the form '1 sha1 KEY'"),
     ("auth 1\n1 sha3 x", "authkeys:2: error: key 1: unknown method: 'sha3'; expected one of crc, md5, sha1, sha256"),
     ("auth 1\n1 geheim", "authkeys:2: error: key 1: unknown method; expected one of crc, md5, sha1, sha256, aes256-gcm"),
     ("auth 1\n1 sha1 a\0b", "authkeys:2: error: the line contains a NUL byte; expected text"),
@@ -104,7 +104,8 @@ def test_a_file_that_others_can_read_is_refused(tmp_path: Path) -> None:
     result = read_authkeys(path)
     assert result.keys is None
     assert render(result.problems[0]) == (
-        f"{path}: error: wrong mode: '640'; expected 600, so that nobody else can read the secret: chmod 600 {path}"
+        f"{path}: error: wrong mode: '640'; expected file mode 600, so that nobody else can read the secret: "
+        f"run 'chmod 600 {path}'"
     )
 
 
@@ -113,7 +114,7 @@ def test_a_file_of_another_user_is_refused(tmp_path: Path) -> None:
     path.write_text("auth 1\n1 sha1 secret\n")
     path.chmod(0o600)
     (problem,) = check_permissions(path.stat(), path, os.getuid() + 1)
-    assert f"error: wrong owner: 'uid {os.getuid()}'; expected uid {os.getuid() + 1}" in render(problem)
+    assert f"error: wrong owner: 'uid {os.getuid()}'; expected the owner to be uid {os.getuid() + 1}" in render(problem)
 
 
 def test_valid_file_is_read_and_a_directory_is_rejected(tmp_path: Path) -> None:

@@ -167,7 +167,7 @@ def test_a_secret_that_others_can_read_prevents_a_start(here: Installation) -> N
     (here.base / "config/authkeys").chmod(0o644)
     done = here.run("start")
     assert done.returncode == 6
-    assert "authkeys: error: wrong mode: '644'; expected 600, so that nobody else can read the secret" in done.stderr
+    assert "authkeys: error: wrong mode: '644'; expected file mode 600, so that nobody else can read" in done.stderr
 
 
 def test_a_damaged_state_file_prevents_a_start_and_says_what_to_do(here: Installation) -> None:

@@ -36,7 +36,9 @@ def test_a_node_is_added_beside_the_others() -> None:
     assert with_node(changed, "n3", [("eth0", "10.0.0.3")]) == changed
     assert with_node("node n1", "n2", []) == "node n1\nnode n2\n"
     assert with_node("node n1\r\n", "n2", []) == "node n1\r\nnode n2\r\n"
-    with pytest.raises(CannotChange, match="eth7 has no ucast line; expected a device that has one: eth0, eth1"):
+    with pytest.raises(
+        CannotChange, match=r"eth7 has no ucast line in ha.cf; interfaces with a ucast line: eth0, eth1"
+    ):
         with_node(HA_CF, "n3", [("eth7", "192.0.2.3")])
 
 

@@ -137,7 +137,7 @@ def test_upper_case_node_names_match_lower_case_host_names() -> None:
 def test_out_of_range_warntime_is_only_a_warning(given: str, shown: str) -> None:
     assert config(f"{MINIMUM}warntime {given}\n").warntime == 15_000
     assert messages(f"{MINIMUM}warntime {given}\n") == [
-        f"/etc/ha.d/ha.cf:4: warning: warntime: out of range, 15000ms is used: '{shown}'; "
+        f"/etc/ha.d/ha.cf:4: warning: warntime: the value is out of range, so 15000ms is used instead: '{shown}'; "
         "expected between keepalive (1000ms) and deadtime (30000ms)"
     ]
 
@@ -264,7 +264,7 @@ MALFORMED = [
     ("node", "ha.cf:4: error: node: wrong number of values; expected node NAME..."),
     ("node bad/name", "ha.cf:4:6: error: node: invalid value: 'bad/name'; expected a node name as `uname -n` prints it"),
     ("node node2", "ha.cf:4: error: node: already listed on line 3: 'node2'; expected unique node names"),
-    ("node NODE2", "ha.cf:4: error: node: differs from another node name only in case: 'NODE2'; expected unique node names; node2 is on line 3"),
+    ("node NODE2", "ha.cf:4: error: node: two node names are the same except for upper and lower case: 'NODE2'; expected unique node names; the name node2 is already on line 3"),
     ("node node3;node4", "ha.cf:4:6: error: node: invalid value: 'node3;node4'; expected a node name"),
     ("logfile /var/log/", "ha.cf:4:9: error: logfile: invalid value: '/var/log/'; expected the path of a file, not of a directory"),
     ("logfile ha-log", "ha.cf:4:9: error: logfile: invalid value: 'ha-log'; expected an absolute path"),
@@ -277,7 +277,7 @@ MALFORMED = [
     ("stonith baytech", "ha.cf:4: error: stonith: wrong number of values: 'baytech'; expected stonith TYPE CONFIGFILE"),
     ("stonith baytech conf", "ha.cf:4:17: error: stonith: invalid value: 'conf'; expected an absolute path"),
     ("stonith_host *", "ha.cf:4: error: stonith_host: wrong number of values: '*'; expected stonith_host HOST|* TYPE"),
-    ("stonith_host a/b ssh x", "ha.cf:4:14: error: stonith_host: invalid value: 'a/b'; expected the node that reaches the device, or *"),
+    ("stonith_host a/b ssh x", "ha.cf:4:14: error: stonith_host: invalid value: 'a/b'; expected the name of the node that can access the fence device, or *"),
     ("stonith_host node3 ssh x", "ha.cf:4: error: stonith_host: no such node: 'node3'; expected one of node1, node2, or * for all"),
     ("realtime perhaps", "ha.cf:4:10: error: realtime: invalid value: 'perhaps'; expected on or off"),
     ("rtprio 100", "ha.cf:4:8: error: rtprio: invalid value: '100'; expected a whole number from 1 to 99"),
@@ -298,7 +298,7 @@ def test_a_malformed_line_is_refused_with_file_line_and_expectation(line: str, e
 @pytest.mark.parametrize(
     ("text", "node", "expected"),
     [
-        ("auto_failback on\nbcast eth0\n", "a", "/etc/ha.d/ha.cf: error: no node directive; expected node NAME"),
+        ("auto_failback on\nbcast eth0\n", "a", "/etc/ha.d/ha.cf: error: no node directive; expected a line 'node NAME'"),
         ("auto_failback on\nnode a b\n", "a", "/etc/ha.d/ha.cf: error: no link directive; expected at least one of bcast"),
         ("auto_failback on\nbcast eth0\nnode a b\n", "c", "ha.cf:3: error: node: this machine is not among the nodes: 'c'"),
         ("", "a", "/etc/ha.d/ha.cf: error: no node directive"),

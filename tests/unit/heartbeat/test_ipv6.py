@@ -58,7 +58,7 @@ def test_ipv6_link_is_parsed(line: str, link: Ucast | Mcast) -> None:
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
-        ("ucast eth0 fe80::2%eth1", "an address on eth0, the interface of this line: fe80::2"),
+        ("ucast eth0 fe80::2%eth1", "the address fe80::2 without a suffix"),
         ("ucast eth0 fd00::2%eth0", "fd00::2: only a link-local address"),
         ("ucast eth0 fe80::2%", "'%' followed by the name of a network interface"),
         ("ucast eth0 ff02::1", "an IPv6 unicast address"),

@@ -100,7 +100,7 @@ def test_a_trial_reports_the_link_and_watchdog_that_a_restart_would_lose(tmp_pat
     assert prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks == ()
     (tmp_path / "ha.cf").write_text("node n1 n2\nucast lo 127.0.0.1\n")
     links, watchdog = prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks
-    assert "none of the links that currently connect it to n2" in links
+    assert "none of the links that currently connect that node to n2" in links
     assert "has no watchdog" in watchdog
 
 

@@ -252,7 +252,7 @@ def test_link_from_an_old_peer_incarnation_is_closed(pair: Wire) -> None:
     pair.sessions[reborn], pair.delivered[reborn] = Session(reborn), []
     pair.up(A, reborn)
     effects = pair.give(A, PeerLinkUp(B, 99))
-    assert effects == [CloseLink(B, 99, "the connection is from before the peer's restart")]
+    assert effects == [CloseLink(B, 99, "the connection was opened before the peer restarted")]
 
 
 def test_nothing_is_queued_for_a_superseded_incarnation(pair: Wire) -> None:

@@ -51,7 +51,7 @@ def test_new_view_makes_requests_from_earlier_views_stale() -> None:
     node = Node.ready()
     node.give(ViewChanged(ViewState(number=6, generation=7)))
     reason = refusal(node, node.order(operation("vip", "start"), stamp(5)))
-    assert reason == "the request is from membership 5, but the current membership is 6"
+    assert reason == "the request was issued under cluster membership 5, but the current membership is 6"
     assert node.begun == []
 
 
@@ -97,7 +97,7 @@ def test_the_local_controller_may_stop_a_resource_while_its_node_is_in_no_view()
 def test_local_request_other_than_stop_is_rejected() -> None:
     node = Node.ready()
     reason = refusal(node, node.order(operation("vip", "start"), stamp(0, dc="")))
-    assert reason == "only stop requests are accepted without a DC"
+    assert reason == "only stop requests are accepted unless they come from a DC"
 
 
 def test_a_local_stop_does_not_change_which_dc_is_the_newest() -> None:

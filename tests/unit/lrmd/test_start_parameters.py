@@ -40,7 +40,9 @@ def test_log_names_changed_parameters_without_values() -> None:
     node = started()
     node.order(operation("vip", "stop", parameters=NEW, agent=OTHER))
     (note,) = [each for each in node.effects if isinstance(each, Note) and each.event == "operation.as_started"]
-    assert note.text == "Stopping vip with the parameters from its start. Changed since then: agent, ip"
+    assert note.text == (
+        "Stopping vip with the parameters that it was started with. Parameters changed since then: agent, ip"
+    )
 
 
 def test_operation_settings_come_from_the_current_request() -> None:

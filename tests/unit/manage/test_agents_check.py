@@ -119,8 +119,8 @@ def test_a_unit_that_systemd_starts_at_boot_is_warned_of(tmp_path: Path, monkeyp
     (tmp_path / "multi-user.target.wants").mkdir()
     (tmp_path / "multi-user.target.wants/web.service").symlink_to(tmp_path / "web.service")
     assert sentences(*(f"primitive {unit} op stop timeout=100s" for unit in ("a systemd:web", "b systemd:db"))) == [
-        "warning: primitive 'a': systemd starts web with multi-user.target, "
-        "so it can run on several nodes at once and corrupt shared data. "
+        "warning: primitive 'a': systemd starts web automatically (through multi-user.target), "
+        "so the service can run on several nodes at once and corrupt shared data. "
         "Disable the unit: run 'systemctl disable web' on every node"
     ]
 
@@ -138,7 +138,8 @@ def test_advice_is_to_disable_the_parent_unit(tmp_path: Path, monkeypatch: pytes
     assert sentences(f"primitive a systemd:db@main {timely}") == []
     (own / "multi-user.target.wants/db.service").symlink_to(own / "db.service")
     disable = (
-        "with multi-user.target, so it can run on several nodes at once and corrupt shared data. "
+        "automatically (through multi-user.target), "
+        "so the service can run on several nodes at once and corrupt shared data. "
         "Disable the unit: run 'systemctl disable db' on every node"
     )
     assert sentences(f"primitive a systemd:db@main {timely}", f"primitive b systemd:db {timely}") == [
@@ -192,7 +193,7 @@ APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->a
         (
             {"web.service": "[Unit]\nRequires=web.socket\n", "web.socket": "[Socket]\n"},
             "web",
-            ["Add a systemd:web.socket resource before this one in a group"],
+            ["Create a systemd:web.socket resource, and list it before this resource in a group"],
         ),
         ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app'"]),
         ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
@@ -213,8 +214,8 @@ def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, mon
     assert sentences(line) == []
     with_units(tmp_path, monkeypatch, {"multi-user.target.wants/nginx.service": "->nginx.service"})
     assert sentences(line) == [
-        "warning: primitive 'a': systemd starts nginx with multi-user.target, "
-        "in addition to the server that this agent runs. Two instances can corrupt shared data. "
+        "warning: primitive 'a': systemd starts nginx automatically (through multi-user.target), "
+        "and this resource starts a second instance of the same server. Two instances can corrupt shared data. "
         "Stop and disable the unit: run 'systemctl disable --now nginx' on every node"
     ]
 

@@ -338,7 +338,7 @@ def test_autostart_is_not_reported_as_unsupported_for_stopped_service():
 
 def test_heuristics_that_reboot_no_node_stop_nothing():
     made = Imported(conf(service(), '<quorumd reboot="0"><heuristic program="a"/></quorumd>'))
-    assert (made.copy.find("heuristic"), "only removes the quorum disk's votes" in made.said) == (None, True)
+    assert (made.copy.find("heuristic"), "to lose the quorum disk's votes" in made.said) == (None, True)
 
 
 @pytest.mark.parametrize(
@@ -391,7 +391,7 @@ def test_kdump_timeout_is_preserved_and_node_name_change_is_reported():
     devices = '<fencedevices><fencedevice name="k" agent="fence_kdump" timeout="120"/></fencedevices>'
     made = Imported(conf(more=devices, fence='<fence><method><device name="k" nodename="NODE-b"/></method></fence>'))
     assert made.devices()["fence-k"].items() >= {"timeout": "120", "pcmk_off_timeout": "135s"}.items()
-    assert "cluster node name instead of n1-b" in made.said
+    assert "cluster node name as its target instead of n1-b" in made.said
 
 
 def with_device(agent, given):
@@ -510,7 +510,7 @@ def test_missing_nodes_are_named_like_existing_nodes():
         (conf(service("", 'depend="t"') + service("", 'depend="s"', "t")), "loop between service:s, service:t"),
         (conf(service(more='depend="service:x"')), 'depend="service:x"'),
         (conf(service() + "\n" + service()), "f:5: <service>: the name 's' is already used on line 4"),
-        (conf(service(DISK) + service(DISK, name="t")), "the filesystem /dev/d is also in 's'"),
+        (conf(service(DISK) + service(DISK, name="t")), "the filesystem /dev/d is also used by the service 's'"),
         (conf(service() + service(name="t")), "restricted domains without a common node"),
         (conf(fence='<fence><method><device name="x"/></method></fence>'), "no <fencedevice> with the name 'x'"),
         (

@@ -333,7 +333,7 @@ def test_strict_mode_ignores_preempt_delay(line, waits):
 @pytest.mark.parametrize(("peers", "is_told"), [("10.0.0.2", False), ("10.0.0.1\n10.0.0.2", False), ("a\nb", True)])
 def test_peer_outside_the_cluster_is_reported(peers, is_told):
     proposal, _ = imported(instance("unicast_src_ip 10.0.0.1", f"unicast_peer {{\n{peers}\n}}"))
-    assert ("more peers than nodes" in said(proposal, Verdict.TO_DO)) is is_told
+    assert ("VRRP peers outside the cluster" in said(proposal, Verdict.TO_DO)) is is_told
 
 
 def test_passwords_of_scripts_are_neither_in_the_preview_nor_in_a_refusal(tmp_path):
@@ -451,12 +451,13 @@ def test_an_address_on_two_interfaces_is_refused_and_twice_on_one_is_added_once(
 def test_the_first_advertised_address_decides_the_family():
     text = instance("use_vmac", "virtual_ipaddress_excluded { fd00::2 }", address="192.0.2.10\nfd00::1")
     assert parameters(text)["mac-vrrp.51"]["mac"] == "00:00:5e:00:01:33"
-    assert re.findall(r"(\S+) is added; keepalived", said(imported(text, text)[0], Verdict.DIFFERS)) == ["fd00::1"] * 2
+    notes = said(imported(text, text)[0], Verdict.DIFFERS)
+    assert re.findall(r"(\S+) is imported as a virtual IP, although", notes) == ["fd00::1"] * 2
 
 
 def test_ignored_sync_group_is_reported_and_keeps_its_checks():
     proposal, copy = imported(script("weight -5") + "vrrp_sync_group all { web }\n" + instance(TRACKS))
-    assert "ignored members outside 'group { }'" in said(proposal, Verdict.DIFFERS)
+    assert "ignored members that are listed outside the 'group { }'" in said(proposal, Verdict.DIFFERS)
     assert where(copy, {"n1": {"check": 0}, "n2": {"check": 1}}, "n1", "all") == "n2"
 
 
@@ -534,7 +535,7 @@ def test_includes_are_resolved_next_to_the_copied_file(tmp_path):
 def test_includes_read_from_the_local_machine_are_reported(tmp_path):
     (tmp_path / "priority").write_text("priority 150")
     proposal, _ = imported(instance(), instance(f"include {tmp_path}/priority"))
-    assert f"n2.conf:4: {tmp_path}/priority was read from this machine" in said(proposal, Verdict.TO_DO)
+    assert f"n2.conf:4: the included file {tmp_path}/priority was read from this" in said(proposal, Verdict.TO_DO)
 
 
 WHOLE = "! für alle\n" + script("weight 2") + instance("priority 150", TRACKS, "notify /bin/tell")

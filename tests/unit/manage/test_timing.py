@@ -18,7 +18,8 @@ def test_deadtime_is_four_times_the_longest_pause():
         "b": node(MeasuredDay(2, 60_000, 40)),
     }
 
-    assert (propose(nodes).deadtime_ms, propose(nodes).why) == (550, "4 times the pause of 130 ms on a")
+    assert propose(nodes).deadtime_ms == 550
+    assert propose(nodes).why == "4 times the longest process pause (130 ms) measured on a"
     assert missing_ms(nodes) == 3_540_000
 
 

@@ -118,7 +118,7 @@ def test_a_node_that_restarts_before_the_watchdog_timeout_is_reported_as_restart
     made.give(FencerMembers(("n1", "n2"), lives), OwnResetsKnown((WatchdogPromise("n2", 8, WATCHDOG_MS, None),)))
     (done,) = made.done()
     assert not done.ok
-    assert "it restarted and rejoined" in done.reason
+    assert "the node restarted and rejoined" in done.reason
 
 
 def test_wait_is_abandoned_when_the_majority_is_lost() -> None:

@@ -27,7 +27,7 @@ def test_runtime_timeouts_are_used_and_the_name_defaults_to_the_host_name():
     ("changed", "said"),
     [
         ({"quorum.provider": None}, "votequorum is not enabled"),
-        ({"nodelist.node.0.name": "c"}, "Corosync identifies this node as c; expected 'name: a'"),
+        ({"nodelist.node.0.name": "c"}, "Corosync identifies this node as c; expected the nodelist entry with nodeid"),
         ({"nodelist.node.0.nodeid": 8}, "not in the running Corosync's nodelist"),
         ({"nodelist.node.1.name": "A"}, "two nodes have the name a"),
         ({"nodelist.node.1.name": "b c"}, "node 3 has the invalid name 'b c'"),

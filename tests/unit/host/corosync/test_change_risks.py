@@ -75,7 +75,7 @@ def test_a_device_is_refused_with_an_option_that_excludes_it(cluster, option):
 def test_a_join_is_refused_if_the_watchdogs_cannot_follow(cluster):
     Rollout(cluster).change(lambda text: added(text, 5), trial=True)
     cluster.watchdog = None
-    with pytest.raises(Failure, match="older versions cannot change the timeout"):
+    with pytest.raises(Failure, match="older Pacekeeper versions cannot change the watchdog timeout"):
         Rollout(cluster).change(lambda text: added(text, 5))
     assert cluster.done == []
     Rollout(cluster, force=True).change(lambda text: added(text, 5))

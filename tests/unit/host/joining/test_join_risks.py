@@ -21,7 +21,7 @@ def test_pending_edits_on_the_inviting_node():
 
     assert found(with_keys("n1", OLD)) == ""
     assert "would disconnect" in found(with_keys("n1", REPLACED))
-    assert "deadtime 30s, but 5s is in effect" in found(member("n1", file="deadtime 30"))
+    assert "deadtime to 30s, but 5s is in effect" in found(member("n1", file="deadtime 30"))
 
 
 def test_a_missing_watchdog(tmp_path):

@@ -140,7 +140,7 @@ def test_replacing_a_dead_node_requires_confirmation() -> None:
 
 def test_out_of_order_requests_are_rejected() -> None:
     cluster = Cluster()
-    with pytest.raises(Failure, match="before requesting admission"):
+    with pytest.raises(Failure, match="has not been admitted"):
         visited(cluster, Running())
     with pytest.raises(ValueError, match="zip"):
         visited(cluster, TryPaths(()))

@@ -159,7 +159,7 @@ def test_remote_node_cannot_impersonate_a_member(site: Site) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "told"), [("beta", "is a member"), ("Beta", "only in case"), ("vip", "id of a primitive")]
+    ("name", "told"), [("beta", "is a member"), ("Beta", "only in capitalisation"), ("vip", "id of a primitive")]
 )
 def test_names_that_are_taken_are_refused(site: Site, name: str, told: str) -> None:
     with pytest.raises(Failure, match=told):
