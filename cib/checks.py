@@ -17,6 +17,7 @@ from cib.catalogue.supported_resource_classes import not_run_message, why_not_ru
 from cib.catalogue.value_checks import problem
 from cib.checking.bundle_storage import check_bundle_storage
 from cib.checking.contradictory_constraints import check_placement
+from cib.checking.failure_tolerance import check_failure_tolerance
 from cib.checking.ordering_loops import describe_loop, ordering_loops
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
 from cib.document import Document
@@ -56,6 +57,7 @@ def check(document: Document) -> tuple[Report, ...]:
         *_check_fencing(document, options),
         *_check_nodes(document),
         *_check_resources(document),
+        *check_failure_tolerance(document),
         *_check_constraints(document),
         *check_placement(document, options),
         *check_bundle_storage(document, options),

@@ -23,6 +23,7 @@ from cib.values.attribute_names import attribute_id
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
 from ipc.text.integer_parsing import is_signed_number
+from ipc.tolerated_failures import TOLERATED_FAILURES, ToleratedFailures
 
 __all__ = [
     "Change",
@@ -120,6 +121,7 @@ class OperationRecord(msgspec.Struct, frozen=True):
     user_data: tuple[tuple[str, str], ...] = ()
     """Additional XML attributes, written unchanged."""
     error_lines: tuple[str, ...] = ()
+    tolerated: ToleratedFailures | None = None
 
     @property
     def expected_rc(self) -> int:
@@ -301,6 +303,8 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
             ("error-output", "\n".join(record.error_lines)),
             ("error-output-of", f"{record.call_id}:{record.last_rc_change}"),
         ]
+    if record.tolerated:
+        values.append((TOLERATED_FAILURES, record.tolerated.to_attribute(record.call_id, record.last_rc_change)))
     values += record.user_data
     return f"{tag('lrm_rsc_op', values)}/>"
 

@@ -10,6 +10,7 @@ from ipc.log.record import Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
+from ipc.tolerated_failures import ToleratedFailures
 from lrmd.messages import (
     AgentName,
     AgentTraits,
@@ -32,6 +33,7 @@ class SavedRecurring(msgspec.Struct, frozen=True):
     """The due time of the first run. Later runs are due at whole intervals from it."""
     last_exit_code: int
     last_status: OperationStatus
+    tolerated: ToleratedFailures | None = None
 
 
 class SavedJob(msgspec.Struct, frozen=True):

@@ -27,3 +27,5 @@ class ExecutionOutcome(NamedTuple):
     Agents can use any exit code, so none can signal this.
     """
     error_lines: tuple[str, ...] = ()
+    is_stuck: bool = False
+    """Whether the agent survived SIGKILL, so that no further operation can run."""

@@ -45,6 +45,7 @@ from lrmd.events import (
     ViewChanged,
 )
 from lrmd.execution_outcome import ExecutionOutcome
+from lrmd.failure_tolerance import tolerated_after
 from lrmd.messages import (
     Accepted,
     Acknowledge,
@@ -371,9 +372,15 @@ class Executor:
         if not outcome.is_known:
             self._timetable.execute(resource, recurring, self._now)  # The result was lost, so run it again.
             return
-        if (outcome.exit_code, outcome.status) == (recurring.last_exit_code, recurring.last_status):
+        tolerated = tolerated_after(recurring, outcome)
+        recurring.last_run = outcome.started_at
+        if tolerated and tolerated.consecutive:
+            reason = outcome.reason or "the agent returned an error without a reason"
+            outcome = outcome._replace(exit_code=recurring.last_exit_code, status=recurring.last_status, reason=reason)
+        state = (outcome.exit_code, outcome.status, tolerated)
+        if state == (recurring.last_exit_code, recurring.last_status, recurring.tolerated):
             return
-        recurring.last_exit_code, recurring.last_status = outcome.exit_code, outcome.status
+        recurring.last_exit_code, recurring.last_status, recurring.tolerated = state
         job.request = recurring.request
         if recurring.last_change and outcome.started_at <= recurring.last_change:
             # Results of a recurring operation share a call id, so only this time orders them. A failure in the same

@@ -4,6 +4,8 @@ from enum import IntEnum
 
 import msgspec
 
+from ipc.tolerated_failures import ToleratedFailures
+
 
 class OcfExit(IntEnum):
     """Exit codes of the OCF resource agent API, with Pacemaker's extensions."""
@@ -228,6 +230,8 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     """Whether the result is from an earlier incarnation. A failure still counts, but the state may have changed."""
     error_lines: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """The last output of a failed agent, container or unit, with secrets masked. Other results omit the field."""
+    tolerated: ToleratedFailures | msgspec.UnsetType = msgspec.UNSET
+    """Set if a monitor has tolerated failures. The exit code and status are then those of its last success."""
 
     def answered(self, *codes: int) -> bool:
         """Return whether the agent ran to completion and exited with one of these codes."""

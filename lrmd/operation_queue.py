@@ -8,6 +8,7 @@ from ipc.timers import SetTimer
 from lrmd import start_parameters
 from lrmd.agent_timeouts import ProcessRuns
 from lrmd.events import Effect
+from lrmd.failure_tolerance import for_agent
 from lrmd.messages import Operation
 from lrmd.resource_registry import Registry
 from lrmd.resource_state import HistoryDeletion, QueuedOperation, ResourceQueue
@@ -82,7 +83,7 @@ class OperationQueues:
             self._note_changes(job.operation, start_parameters.changed(job.operation, started))
         job.step, job.agent = step, operation.agent
         secrets_since = started.call_id if started is not None else 0
-        run_id, effects = self._runs.begin(job.call_id, operation, now, job.begun_at, secrets_since)
+        run_id, effects = self._runs.begin(job.call_id, for_agent(operation), now, job.begun_at, secrets_since)
         self.occupy(resource, job, run_id)
         self._out += effects
 

@@ -75,6 +75,7 @@ def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
         queue_ms=max(0, job.begun_at - job.ready_at) if job.begun_at else 0,
         traits=outcome.traits,
         error_lines=outcome.error_lines or msgspec.UNSET,
+        tolerated=(job.recurring.tolerated if job.recurring else None) or msgspec.UNSET,
     )
 
 
@@ -86,7 +87,7 @@ def lost(job: QueuedOperation, reason: str, at: int) -> Finished:
 def stuck(run: ProcessRun, now: Milliseconds, begun_at: Milliseconds, at: int) -> ExecutionOutcome:
     """Return the timeout outcome for an agent that survived SIGKILL."""
     reason = f"{run.operation.action} did not complete within {run.operation.timeout_ms} ms and cannot be killed"
-    return ExecutionOutcome(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason, "", now - begun_at, at)
+    return ExecutionOutcome(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason, "", now - begun_at, at, is_stuck=True)
 
 
 def nothing_to_cancel(order: Cancel, agent: AgentName | None) -> Finished:
@@ -120,12 +121,15 @@ def without_result(request: int, call_id: int, operation: Operation) -> Finished
 
 
 def warning(result: Finished, agent: AgentName) -> Note | None:
-    """Return the warning to log for an operation's result, or None if none is needed.
+    """Return a log warning about a failed agent, a tolerated failure or a script without a status action, or None.
 
     The warning either quotes a failed agent's output or reports that a script has no status action. Many agents report
     the cause of a failure only on standard error, and not as an exit reason.
     """
     name = result.operation.resource
+    if result.tolerated and (count := result.tolerated.consecutive):
+        text = f"{name}: tolerating monitor failure {count} of {result.tolerated.limit}: {result.exit_reason}"
+        return Note("warning", "monitor.tolerated", text[:_LOGGED_LENGTH], {"resource": name, "count": count})
     if result.exit_reason == NO_STATUS:
         return Note("warning", "agent.no_status", f"{name}: {NO_STATUS}", {"resource": name})
     if result.status in (OperationStatus.CANCELLED, OperationStatus.NOT_INSTALLED) or not result.output:

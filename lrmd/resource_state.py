@@ -7,6 +7,7 @@ from typing import Literal
 import msgspec
 
 from ipc.time_units import Milliseconds
+from ipc.tolerated_failures import ToleratedFailures
 from lrmd.action_types import CHANGES_STATE, expected_exit, is_expected
 from lrmd.events import SavedJob, SavedRecurring, SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
@@ -47,6 +48,9 @@ class Recurring:
     last_status: OperationStatus = OperationStatus.PENDING
     last_change: int = 0
     """The timestamp of the last reported result."""
+    last_run: int = 0
+    """The timestamp of the last completed run under this executor, or 0."""
+    tolerated: ToleratedFailures | None = None
     cancelled: bool = False
     cancel: Cancel | None = None
     """The request that cancelled the operation, if any. It is answered once no run is in flight."""
@@ -216,7 +220,13 @@ class ResourceQueue:
             unacknowledged=tuple(result for waiting in self.unacknowledged.values() for result in waiting),
             recurring=tuple(
                 SavedRecurring(
-                    each.call_id, each.operation, each.stamp, each.anchor, each.last_exit_code, each.last_status
+                    each.call_id,
+                    each.operation,
+                    each.stamp,
+                    each.anchor,
+                    each.last_exit_code,
+                    each.last_status,
+                    each.tolerated,
                 )
                 for each in self.recurring.values()
             ),
@@ -253,6 +263,7 @@ class ResourceQueue:
             )
             changes = (result.changed_at for result in record.history if result.call_id == each.call_id)
             recurring.last_change = max(changes, default=0)
+            recurring.tolerated = each.tolerated
             resource.recurring[recurring.key] = recurring
         return resource
 

@@ -6,6 +6,7 @@ Source: Pacemaker Explained, "Operation properties".
 from __future__ import annotations
 
 from cib.catalogue.option_definition import Setting
+from ipc.tolerated_failures import LIMIT_MAX, TOLERATED_FAILURES
 
 OPERATION_ATTRIBUTES = (
     Setting("interval", "duration", "0", "Sets how often the operation repeats (0 means that it does not repeat)"),
@@ -32,6 +33,14 @@ OPERATION_ATTRIBUTES = (
     Setting("interval-origin", "string", "", "Aligns the repetitions of the operation to this date and time"),
     Setting("enabled", "boolean", "true", "Controls whether the operation is run"),
     Setting("record-pending", "boolean", "true", "Shows the operation as pending in the status while it runs"),
+    Setting(
+        TOLERATED_FAILURES,
+        "nonnegative_integer",
+        "0",
+        "Sets how many consecutive errors or timeouts of a recurring monitor are tolerated before recovery",
+        f"The maximum is {LIMIT_MAX}. A resource that is not running or has the wrong role is always recovered at "
+        "once. In XML, this is an instance attribute of the operation.",
+    ),
 )
-NO_DEFAULTS = ("interval", "role", "enabled")
-"""Attributes that define which operations exist. They are ignored in `op_defaults`."""
+NO_DEFAULTS = ("interval", "role", "enabled", TOLERATED_FAILURES)
+"""Attributes that must be set on each operation. They are ignored in `op_defaults`."""

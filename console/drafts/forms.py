@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
-from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
 from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import Element
@@ -40,7 +40,11 @@ _NODE_ATTRIBUTES = (
 _OF_SETS: dict[str, tuple[str, tuple[Setting, ...], tuple[str, ...]]] = {
     "property": ("Cluster properties", CLUSTER_OPTIONS, ("stonith-enabled", "no-quorum-policy")),
     "rsc_defaults": ("Resource defaults", RESOURCE_META, ("resource-stickiness", "migration-threshold")),
-    "op_defaults": ("Operation defaults", OPERATION_ATTRIBUTES[1:], ("timeout",)),
+    "op_defaults": (
+        "Operation defaults",
+        tuple(each for each in OPERATION_ATTRIBUTES if each.name not in NO_DEFAULTS),
+        ("timeout",),
+    ),
 }
 
 

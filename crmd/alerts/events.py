@@ -66,12 +66,13 @@ def fencing_check_event(node: str, text: str) -> AlertEvent:
 
 
 def resource_event(node: str, result: Finished) -> AlertEvent | None:
-    """Return the alert event for a finished operation, or None for meta-data and for probes with the expected
-    result.
+    """Return the alert event for a finished operation, or None.
+
+    Meta-data calls, probes with the expected result and changes in tolerated failures cause no alert.
     """
     operation, code = result.operation, int(result.exit_code)
     expected = _expected(operation.transition_key)
-    if operation.action == "meta-data":
+    if operation.action == "meta-data" or result.tolerated:
         return None
     if operation.action == "monitor" and not operation.interval_ms and code == expected:
         return None

@@ -56,6 +56,8 @@ def judge(result: Finished, transition: Transition | None, uuid: str, offsets: F
         and key.transition == transition.number
     )
     if not ours or transition is None or action is None:
+        if good and result.tolerated:
+            return Judgement(None, "known", "")  # Only the number of tolerated failures has changed.
         return Judgement(None, "unexpected", "" if good else failure_value(result, offsets))
     if transition.progress(action.id) is not Progress.IN_FLIGHT:
         # This is a later result of a recurring operation, which matters only if it is a failure.

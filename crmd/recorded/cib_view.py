@@ -613,6 +613,7 @@ def _record(name: str, result: Finished) -> status.OperationRecord:
         node=name,
         exit_reason=result.exit_reason,
         error_lines=result.error_lines or (),
+        tolerated=result.tolerated or None,
         last_rc_change=result.changed_at,
         exec_ms=result.exec_ms,
         queue_ms=result.queue_ms,

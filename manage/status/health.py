@@ -27,7 +27,12 @@ from manage.status.node_health_checks import (
     cut_off_nodes,
 )
 from manage.status.notice_health_checks import about_notices
-from manage.status.resource_health_checks import about_failures, about_monitors, about_resources
+from manage.status.resource_health_checks import (
+    about_failures,
+    about_monitors,
+    about_resources,
+    about_tolerated_failures,
+)
 from manage.status.service_health_checks import about_services, about_troubled, exclude_recovering
 from manage.status.stopped_resources import StoppedResources, listed, stopped_by_cause
 
@@ -79,7 +84,7 @@ def findings(
     ]
     found += list(about_troubled(status, found))
     found += list(about_notices(status, idle, found))
-    found += [*about_monitors(status, unmonitored, disabled_monitors), *live]
+    found += [*about_tolerated_failures(status), *about_monitors(status, unmonitored, disabled_monitors), *live]
     is_unchecked = any(each.code == "live.not-run" for each in live)
     in_maintenance = status.summary.maintenance_mode
     inconclusive = {
@@ -103,6 +108,7 @@ def findings_from_status(status: ClusterStatus, reason: str, live: Sequence[Find
         *about_nodes(status, attempts, {*cut_off, *_refused(live)}),
         *about_quorum(status, [], cut_off),
         *about_services(status, [], is_fencing_stuck=_is_fencing_stuck(status, attempts)),
+        *about_tolerated_failures(status),
         *about_fenced_nodes(status),
         *(
             Finding.of(RISK, "failures.troubled", f"{each.name} {each.text}", each.cause, resources=(each.name,))

@@ -7,6 +7,7 @@ from enum import StrEnum
 from msgspec import Struct, field
 
 from ipc.status_notices import Notices
+from ipc.tolerated_failures import ToleratedFailures
 from manage.status.result_codes import status_text
 from pengine.explain.availability_types import Service
 from stonith.messages import FencingState
@@ -258,6 +259,15 @@ class OperationView(Struct):
         return self.status == status_text(0)
 
 
+class ToleratingMonitor(Struct):
+    """An active monitor that has tolerated failures."""
+
+    interval_ms: int
+    failures: ToleratedFailures
+    reason: str
+    """The exit reason of the last run."""
+
+
 class HistoryView(Struct):
     """The operation history and fail count of one resource on one node."""
 
@@ -269,6 +279,7 @@ class HistoryView(Struct):
     operations: list[OperationView] = field(default_factory=list)
     timeout_ms: int = 0
     """The resource's failure-timeout, or 0 if failures never expire."""
+    tolerating: list[ToleratingMonitor] = field(default_factory=list)
 
 
 class FailureView(Struct):

@@ -7,6 +7,7 @@ from heapq import nlargest
 from cib.values.attribute_names import FAIL_COUNT, base_name
 from cib.values.scalars import leading_integer
 from cib.values.xml_element_interface import Element
+from ipc.tolerated_failures import TOLERATED_FAILURES
 from pengine.working_set.cluster_model import Cluster
 
 _PENDING_STATUS = "-1"
@@ -14,7 +15,7 @@ _PENDING_STATUS = "-1"
 
 
 def notable_histories(root: Element, cluster: Cluster, newest: int) -> set[tuple[str, str]]:
-    """Return (node ID, resource ID) for each history with a failed, pending or recent operation.
+    """Return (node ID, resource ID) for each history with a failed, tolerated, pending or recent operation.
 
     The last `newest` operations count as recent. Successful monitors are ignored.
     """
@@ -40,7 +41,7 @@ def notable_histories(root: Element, cluster: Cluster, newest: int) -> set[tuple
             if name in unused:
                 continue
             for entry in resource:
-                if entry.get("op-status") == _PENDING_STATUS:
+                if entry.get("op-status") == _PENDING_STATUS or entry.get(TOLERATED_FAILURES):
                     found.add((node, name))
                 elif node in online and entry.get("operation") != "monitor":
                     done.append((leading_integer(entry.get("last-rc-change")) or 0, node, name))

@@ -34,6 +34,7 @@ from manage.status.model import (
 )
 from manage.status.operation_history_filter import notable_histories
 from manage.status.result_codes import rc_text, status_text
+from manage.status.tolerated_failures import tolerating_monitors
 from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
 from pengine.document.cluster_state import ClusterState, HistoryEntry, ResourceHistory
 from pengine.document.constraints import LocationDefinition
@@ -390,6 +391,7 @@ class StatusReader:
         count, last = _failures_of(resource, node)
         timeout = resource.settings.failure_timeout_ms
         view = HistoryView(history.id, resource.removed, resource.settings.threshold, count, last, timeout_ms=timeout)
+        view.tolerating = tolerating_monitors(history.entries)
         for entry in sort_entries(history.entries):
             operation = self._operation(node, history, entry)
             if operation is not None:

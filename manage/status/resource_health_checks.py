@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from manage.common.suggested_fix import advise
 from manage.status.config_change_summary import label_for_enabling
-from manage.status.health_finding import RISK, WRONG, Finding
-from manage.status.model import ClusterStatus, FailureView, ResourceView
+from manage.status.health_finding import REMEMBERED_S, RISK, WRONG, Finding
+from manage.status.model import ClusterStatus, FailureView, ResourceView, ToleratingMonitor
 from manage.status.node_health_checks import END_MAINTENANCE
 from manage.status.stopped_resources import StoppedResources, failure_cause, newest_failure, show_failures
 
@@ -106,6 +106,37 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
             facts={"nodes": nodes, "count": count},
         )
         yield replace(finding, text=f"{summary} ({finding.cause})") if finding.cause else finding
+
+
+def about_tolerated_failures(status: ClusterStatus) -> Iterator[Finding]:
+    """Report the monitors that are failing, or failed recently, without causing a recovery."""
+    for node, histories in status.history:
+        for history in histories:
+            for monitor in history.tolerating:
+                failures = monitor.failures
+                if failures.consecutive or status.summary.updated - failures.last_failure < REMEMBERED_S:
+                    yield _tolerated(history.resource, node.name, monitor)
+
+
+def _tolerated(resource: str, node: str, monitor: ToleratingMonitor) -> Finding:
+    failures, subject = monitor.failures, f"the monitor of {resource} on {node}"
+    if failures.consecutive:
+        code, cause, advice = "failures.tolerating", monitor.reason, None
+        summary = f"{subject} is failing ({failures.consecutive} of {failures.limit} tolerated failures)"
+    else:
+        code, cause = "failures.tolerated", ""
+        summary = f"{subject} had {failures.total} tolerated {'failure' if failures.total == 1 else 'failures'}"
+        advice = advise("Find the cause in the log, then clear this warning", "crm resource refresh", resource, node)
+    facts = {
+        "consecutive": failures.consecutive,
+        "limit": failures.limit,
+        "count": failures.total,
+        "interval_ms": monitor.interval_ms,
+    }
+    last = failures.last_failure
+    return Finding.of(
+        RISK, code, summary, cause, remedy=advice, resources=(resource,), node=node, facts=facts, last=last
+    )
 
 
 def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled: Collection[str]) -> Iterator[Finding]:

@@ -13,6 +13,7 @@ import msgspec
 
 from cib.patchset import Patch
 from cib.values.rules import Rule
+from ipc.tolerated_failures import ToleratedFailures
 
 if TYPE_CHECKING:
     from pengine.document.constraints import ConstraintDefinition
@@ -147,6 +148,7 @@ class HistoryEntry(msgspec.Struct):
     migrate_source: str | None
     migrate_target: str | None
     exit_reason: str | None = None
+    tolerated: ToleratedFailures | None = None
 
 
 class ResourceHistory(msgspec.Struct):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.values.scalars import leading_integer
 from cib.values.xml_element_interface import Element
+from ipc.tolerated_failures import TOLERATED_FAILURES, ToleratedFailures
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 
 _RC_ERROR = 1
@@ -30,6 +31,7 @@ def _history_entry(op: Element) -> HistoryEntry:
     rc, status = leading_integer(get("rc-code")), leading_integer(get("op-status"))
     if rc is not None and rc < 0 and status is not None and status >= 0:
         rc = _RC_ERROR  # Pacemaker 1.0 and 1.1 wrote -2 for a time-out, and -1 for an agent that was killed
+    last_change, tolerated = leading_integer(get("last-rc-change")), get(TOLERATED_FAILURES)
     return HistoryEntry(
         id=identifier,
         task=get("operation") or "",
@@ -38,7 +40,7 @@ def _history_entry(op: Element) -> HistoryEntry:
         call_id=-1 if call_id is None else call_id,
         rc=rc,
         status=status,
-        last_change=leading_integer(get("last-rc-change")),
+        last_change=last_change,
         transition_key=get("transition-key"),
         transition_magic=get("transition-magic"),
         digest=get("op-digest"),
@@ -50,4 +52,5 @@ def _history_entry(op: Element) -> HistoryEntry:
         migrate_source=get("migrate_source"),
         migrate_target=get("migrate_target"),
         exit_reason=get("exit-reason"),
+        tolerated=ToleratedFailures.from_attribute(tolerated, call_id, last_change) if tolerated else None,
     )

@@ -360,6 +360,8 @@ class _ServiceStatus:
                     meta = operation_meta(self._cluster, each, entry.task, entry.interval_ms, configured, node)
                     watched_ms = max(0, (self._cluster.now - entry.last_change - 1) * 1000 - int(meta["timeout"]))
                     at = entry.last_change + (watched_ms - watched_ms % entry.interval_ms) // 1000
+                    if entry.tolerated and entry.tolerated.consecutive:
+                        at = entry.tolerated.last_success
                     newest[each.base_id] = max(newest.get(each.base_id, 0), at)
         return min(newest.values(), default=0)
 

@@ -211,6 +211,8 @@ class ClusterText:
                 name = words[position]
                 target = etree.SubElement(operations, "op", id=f"{identifier}-{name}-{position}", name=name)
                 target.set("interval", "0")
+            elif target is not None and word.startswith("tolerated-failures="):
+                self._pairs(etree.SubElement(target, "instance_attributes", id=f"{target.get('id')}-params"), [word])
             elif target is not None and target.tag == "op":
                 name, _, value = word.partition("=")
                 target.set(name, value)

@@ -464,6 +464,15 @@ def where_a_resource_runs_that_starts_slowly_on_one_node(setting):
     return _slow_start(setting, for_s=12).where("a")
 
 
+@effect("operation", "tolerated-failures", {None: 10, "2": 30})
+def when_a_failing_monitor_causes_a_stop(setting):
+    stage = Watched(f"{UNFENCED}; {A} {setting}; {ON_N3}").up()
+    stage.results["n3", "a", "monitor"] = (OcfExit.GENERIC, 10)
+    while not stage.times("stop a") and len(stage.times("monitor a")) < 6:
+        stage.run(100)
+    return stage.times("stop a")[0] - stage.times("monitor a")[0]
+
+
 @effect("operation", "record-pending", {None: ["start"], "false": []})
 def what_the_status_shows_as_under_way(setting):
     history = _slow_start(setting, for_s=4).history("n3", "a")
