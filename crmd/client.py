@@ -52,6 +52,7 @@ from crmd.messages import (
     ReadIncidents,
     ReadMetadata,
     ReadOutput,
+    ReloadResource,
     RunCommand,
     Subscribe,
     TryWrites,
@@ -209,6 +210,10 @@ class Client:
         Operations in flight finish first, and `limit_ms` is the time allowed for that.
         """
         return self._ask(lambda n: CleanupResource(n, resource, node, operation, interval_ms, refresh), Done, limit_ms)
+
+    def reload(self, resource: str, node: str, timeout_ms: int, limit_ms: int) -> Done:
+        """Reload a running primitive on a node. `limit_ms` also allows for a monitor that must finish first."""
+        return self._ask(lambda n: ReloadResource(n, resource, node, timeout_ms), Done, limit_ms)
 
     def update_attribute(
         self,

@@ -55,7 +55,7 @@ from crmd.events import ControllerSettings, ToPolicyEngine
 from crmd.local_cib_replica import DcWrite, OthersChanged, dc_role
 from crmd.local_member import LocalMember
 from crmd.member.local_fencer import FencingOrigin, FencingOver
-from crmd.messages import ClusterState, Failed, UpdateAttribute
+from crmd.messages import ClusterState, Failed, ReloadResource, UpdateAttribute
 from crmd.outbox import Common, Outbox, take
 from crmd.peer_messages import (
     NO_TERM,
@@ -310,6 +310,8 @@ class DcTerm:
                 dc.results(sender, message, now)
             case Forward(number, UpdateAttribute(private=True) as request):
                 dc.private.submit(sender, number, request)
+            case Forward(number, ReloadResource() as reload):
+                dc.clients.reloads.submit(sender, number, reload, now, is_idle=dc.idle(state))
             case Forward():
                 dc.clients.submit(sender, message)
             case ForwardAnswer(number):
@@ -386,6 +388,7 @@ class DcTerm:
             dc.advance(state, now, emptying=bool(nodes) and not fencing)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             dc.clients.serve(now)
+        dc.clients.reloads.check_lost()
         if dc.clients.waiting and dc.idle(state):
             dc.clients.idle(cluster_state())
 

@@ -101,6 +101,19 @@ class CleanupResource(msgspec.Struct, frozen=True, tag=True):
     refresh: bool = False
 
 
+class ReloadResource(msgspec.Struct, frozen=True, tag=True):
+    """Reload the service of a primitive on one node. Answered with Done.
+
+    `Failed.rc` is TRY_AGAIN if the reload did not begin because the cluster is busy, and UNIMPLEMENTED if the agent
+    cannot reload.
+    """
+
+    id: int
+    resource: str
+    node: str
+    timeout_ms: int
+
+
 class UpdateAttribute(msgspec.Struct, frozen=True, tag=True):
     """Set (or with None delete) a node attribute; `value` may be `value++` or `value+=N`. Answered with Done."""
 
@@ -320,6 +333,7 @@ ClientRequest = (
     | AskClusterState
     | WaitIdle
     | CleanupResource
+    | ReloadResource
     | UpdateAttribute
     | QueryPrivate
     | Fence

@@ -57,9 +57,11 @@ DRILLS = "drills"
 """Capability: rolls back a live drill as DC, and records its outages as planned (`crmd.running_drill_record`)."""
 WAITING_VALUES = "waiting-values"
 """Capability: reports dampened values that the DC has not written yet (`Dampened`)."""
+SERVICE_RELOADS = "service-reloads"
+"""Capability: reloads a running service on request (`ReloadResource`)."""
 ABILITIES = (
     LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS, REMOTE_NODES, DRILLS,
-    WAITING_VALUES,
+    WAITING_VALUES, SERVICE_RELOADS,
 )  # fmt: skip
 """The capabilities added since release 0.1.
 
@@ -290,6 +292,8 @@ class OrderDone(msgspec.Struct, frozen=True, tag=True):
     key: str
     outcome: Literal["done", "failed", "refused"]
     reason: str = ""
+    exit_code: int | msgspec.UnsetType = msgspec.UNSET
+    """The OCF exit code of a service reload."""
 
 
 class Results(msgspec.Struct, frozen=True, tag=True):
@@ -362,6 +366,8 @@ class RemoteState(msgspec.Struct, frozen=True, tag=True):
     unrecorded: tuple[Finished, ...]
     in_flight: tuple[Operation, ...]
     stopping: bool
+    knows: tuple[str, ...] = ()
+    """The capabilities that concern a remote node (see `ABILITIES`)."""
 
 
 class Stopping(msgspec.Struct, frozen=True, tag=True):

@@ -14,6 +14,9 @@ STARTS = frozenset({"start", "migrate_from"})
 RELOADS = frozenset({"reload", "reload-agent"})
 """Actions that apply new parameters to a running resource if they succeed."""
 
+RELOAD_SERVICE = "reload-service"
+"""The action that makes a running service reread its own configuration. The agent receives it as `reload`."""
+
 ACTIVATING = frozenset({"start", "promote", "migrate_from"})
 """Actions that may make the resource active on this node as soon as they begin."""
 

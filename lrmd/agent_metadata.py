@@ -40,6 +40,8 @@ class ParsedMetadata(msgspec.Struct, frozen=True):
 
     traits: AgentTraits
     reload: str = ""
+    reloads_service: bool = False
+    """Whether the agent advertises the action `reload`."""
 
 
 def describe(metadata: str) -> ParsedMetadata:
@@ -62,7 +64,7 @@ def describe(metadata: str) -> ParsedMetadata:
     private = tuple(_name(each) for each in parameters if _is_set(each, "private"))
     if not private:
         private = tuple(_name(each) for each in parameters if _name(each) in _SECRETS_BY_CUSTOM)
-    return ParsedMetadata(AgentTraits(restart, private), reload)
+    return ParsedMetadata(AgentTraits(restart, private), reload, "reload" in actions)
 
 
 def _name(parameter: ElementTree.Element) -> str:

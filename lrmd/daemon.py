@@ -24,7 +24,7 @@ from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
-from lrmd.action_types import RELOADS, STONITH
+from lrmd.action_types import RELOAD_SERVICE, RELOADS, STONITH
 from lrmd.agent_environment import exit_reason
 from lrmd.agent_error_output import error_lines, has_failed
 from lrmd.agent_finder import AgentFinder
@@ -434,7 +434,7 @@ class ExecutorDaemon:
         if _fetches_metadata(operation):
             self._fetch_metadata(operation)
         # The name of the reload action comes from the agent's meta-data.
-        is_reload = operation.agent.standard == "ocf" and operation.action in RELOADS
+        is_reload = operation.agent.standard == "ocf" and operation.action in (*RELOADS, RELOAD_SERVICE)
         if not (is_reload and self._traits.when_fetched(metadata_key(operation), lambda: self._launch(effect))):
             self._launch(effect)
 
@@ -445,6 +445,9 @@ class ExecutorDaemon:
             action = self._traits.reload_action(metadata_key(operation)) or RELOAD
             operation = msgspec.structs.replace(operation, action=action)
         try:
+            if operation.action == RELOAD_SERVICE:
+                self._require_reload_action(operation)
+                operation = msgspec.structs.replace(operation, action="reload")
             operation = self._secrets.fill(self._noted[effect.run_id], operation, effect.secrets_since)
             prepared = self._prepare(self._containers.with_mounts(operation))
             if isinstance(prepared, ImmediateResult):
@@ -459,6 +462,14 @@ class ExecutorDaemon:
         except OSError as error:
             reason = f"the agent could not be started: {error.strerror}"
             self._handle(AgentNotRun(effect.run_id, OcfExit.GENERIC, OperationStatus.ERROR, reason, now))
+
+    def _require_reload_action(self, operation: Operation) -> None:
+        """Raise `AgentNotFound` for an OCF agent that does not advertise `reload`. It might ignore the action."""
+        supported = operation.agent.standard != "ocf" or self._traits.reloads_service(metadata_key(operation))
+        if supported is None:
+            raise AgentNotFound(operation.agent, "the agent's meta-data could not be read", OcfExit.GENERIC)
+        if not supported:
+            raise AgentNotFound(operation.agent, "the agent has no reload action", OcfExit.UNIMPLEMENTED)
 
     def _prepare(self, operation: Operation) -> Launch | ImmediateResult:
         return self._containers.launch(operation) if operation.container else self._finder.prepare(operation)

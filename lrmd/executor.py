@@ -17,8 +17,8 @@ from ipc.log.record import Level, Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from lrmd import assumed_resource_state, operation_results, start_parameters
-from lrmd.action_types import ACTIVATING, CHANGES_STATE, found_stopped, is_probe
+from lrmd import assumed_resource_state, operation_results, service_reload, start_parameters
+from lrmd.action_types import ACTIVATING, CHANGES_STATE, RELOAD_SERVICE, found_stopped, is_probe
 from lrmd.agent_timeouts import ProcessRun, ProcessRuns, is_run_timer
 from lrmd.emergency_resource_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.events import (
@@ -214,6 +214,9 @@ class Executor:
         operation = message.operation
         if not self._admit(message, stops=operation.action == "stop"):
             return
+        if operation.action == RELOAD_SERVICE:
+            self._reload(message)
+            return
         call_id = self._registry.new_call_id(self._gate.newest)
         resource = self._registry.require(operation)
         ready_at = Milliseconds(self._now + operation.start_delay_ms)
@@ -227,6 +230,20 @@ class Executor:
             self._turns.add(resource, job)
         self._registry.save(resource)
         self._report(Accepted(message.request, call_id))
+
+    def _reload(self, message: Execute) -> None:
+        resource = self._registry.get(message.operation.resource)
+        if resource is None:
+            self._report(Refused(message.request, "the executor does not run this resource"))
+        elif reason := service_reload.refusal(resource):
+            self._report(Refused(message.request, reason))
+        else:
+            call_id = self._registry.new_call_id(self._gate.newest)
+            operation = service_reload.completed(message.operation, resource)
+            job = QueuedOperation("order", call_id, operation, message.stamp, message.request, self._now)
+            self._turns.add(resource, job)
+            self._registry.save(resource)
+            self._report(Accepted(message.request, call_id))
 
     def _cancel(self, message: Cancel) -> None:
         if not self._admit(message, stops=True):
@@ -300,7 +317,10 @@ class Executor:
             is_active = self._registry.is_active(resource.name)
             outcome = assumed_resource_state.with_assumed_state(job.operation, standard, outcome, is_active=is_active)
             if not job.reported:
-                step = start_parameters.next_step(job.step, job.operation, resource.started, outcome)
+                if job.operation.action == RELOAD_SERVICE:
+                    step, outcome = service_reload.after_step(job.step, outcome)
+                else:
+                    step = start_parameters.next_step(job.step, job.operation, resource.started, outcome)
                 if step is not None:
                     # Clear this step's record first, so that a new executor never finds two.
                     self._out += effects

@@ -9,6 +9,7 @@ ResourceManager and in the lrmd of cluster-glue.
 
 import re
 
+from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import OcfExit
 
 _LSB_STATUS = {0: OcfExit.OK, 1: OcfExit.NOT_RUNNING, 2: OcfExit.NOT_RUNNING, 3: OcfExit.NOT_RUNNING}
@@ -28,7 +29,11 @@ _USAGE = re.compile(r"^\s*usage\b.*\b(start|stop)\b", re.IGNORECASE | re.MULTILI
 
 def to_ocf(standard: str, action: str, exit_code: int, output: str, errors: str = "") -> int:
     """Return the OCF exit code for an agent's result. Undefined codes become GENERIC."""
-    if standard in SCRIPTS and action == "monitor" and (_USAGE.search(output) or _USAGE.search(errors)):
+    if (
+        standard in SCRIPTS
+        and action in ("monitor", RELOAD_SERVICE)
+        and (_USAGE.search(output) or _USAGE.search(errors))
+    ):
         return OcfExit.UNIMPLEMENTED
     match standard:
         case "lsb" | "service":

@@ -77,7 +77,7 @@ class Operation(msgspec.Struct, frozen=True):
     agent: AgentName
     action: str
     """start, stop, monitor, promote, demote, notify, reload, reload-agent, migrate_to, migrate_from, meta-data,
-    validate-all."""
+    validate-all, reload-service."""
     interval_ms: int
     """0 for a single execution; otherwise repeated every so many milliseconds until cancelled."""
     timeout_ms: int

@@ -90,6 +90,11 @@ class MetadataCache:
         known = self._known.get(agent)
         return known[1].reload if known is not None else ""
 
+    def reloads_service(self, agent: AgentName) -> bool | None:
+        """Return whether an agent advertises the action `reload`, or None if its meta-data is not cached."""
+        known = self._known.get(agent)
+        return known[1].reloads_service if known is not None else None
+
     def forget(self, agent: AgentName) -> None:
         """Remove an agent from the cache, because it may have been replaced."""
         self._known.pop(agent, None)

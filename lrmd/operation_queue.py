@@ -77,7 +77,7 @@ class OperationQueues:
 
     def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
         """Start the agent for one step of a job. All steps share the job's timeout."""
-        started = resource.started if step in (ExecutionStep.STARTED, ExecutionStep.LOOK) else None
+        started = resource.started if step in (ExecutionStep.STARTED, *start_parameters.PROBE_STEPS) else None
         operation = start_parameters.operation_for_step(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
             self._note_changes(job.operation, start_parameters.changed(job.operation, started))

@@ -123,8 +123,7 @@ def without_result(request: int, call_id: int, operation: Operation) -> Finished
 def warning(result: Finished, agent: AgentName) -> Note | None:
     """Return a log warning about a failed agent, a tolerated failure or a script without a status action, or None.
 
-    The warning either quotes a failed agent's output or reports that a script has no status action. Many agents report
-    the cause of a failure only on standard error, and not as an exit reason.
+    Many agents report the cause of a failure only on standard error, and not as an exit reason.
     """
     name = result.operation.resource
     if result.tolerated and (count := result.tolerated.consecutive):

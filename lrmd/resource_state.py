@@ -8,7 +8,7 @@ import msgspec
 
 from ipc.time_units import Milliseconds
 from ipc.tolerated_failures import ToleratedFailures
-from lrmd.action_types import CHANGES_STATE, expected_exit, is_expected
+from lrmd.action_types import CHANGES_STATE, RELOAD_SERVICE, expected_exit, is_expected
 from lrmd.events import SavedJob, SavedRecurring, SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import (
@@ -149,7 +149,8 @@ class ResourceQueue:
         """Add a result to the history and to the unacknowledged results."""
         operation = result.operation
         good = is_expected(result)
-        self.history[(operation.action, operation.interval_ms, good)] = result
+        if operation.action != RELOAD_SERVICE:  # A released DC would copy it to the CIB as a change of state.
+            self.history[(operation.action, operation.interval_ms, good)] = result
         if good and operation.action in CHANGES_STATE:
             for key in [key for key, old in self.history.items() if key[1] and key[2] and old.call_id < result.call_id]:
                 del self.history[key]

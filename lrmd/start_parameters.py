@@ -5,7 +5,7 @@ running instance. For example, stopping a virtual IP with its new address would 
 
 | Operation | Parameters |
 |---|---|
-| stop, demote, notify | the start parameters |
+| stop, demote, notify, reload-service | the start parameters |
 | probe | the start parameters, then the requested ones if nothing is running |
 | stop after a failed stop and a cleanup | the requested ones, then the start parameters if it still runs |
 | all others | the requested ones |
@@ -19,7 +19,7 @@ from enum import Enum
 
 import msgspec
 
-from lrmd.action_types import RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
+from lrmd.action_types import RELOAD_SERVICE, RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
 from lrmd.events import SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
@@ -57,6 +57,13 @@ class ExecutionStep(Enum):
     """Try a stop with the requested parameters, which may differ from those of the running resource."""
     LOOK = "look"
     """After a successful TRY, probe with the start parameters."""
+    BEFORE_RELOAD = "before-reload"
+    """Probe with the start parameters before a reload. See `lrmd.service_reload`."""
+    AFTER_RELOAD = "after-reload"
+    """Repeat that probe after the reload."""
+
+
+PROBE_STEPS = (ExecutionStep.LOOK, ExecutionStep.BEFORE_RELOAD, ExecutionStep.AFTER_RELOAD)
 
 
 def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> StartParameters | None:
@@ -86,6 +93,8 @@ def from_history(record: SavedResource) -> StartParameters | None:
 
 def first_step(operation: Operation, started: StartParameters | None) -> ExecutionStep:
     """Return the first execution step of an operation."""
+    if operation.action == RELOAD_SERVICE:
+        return ExecutionStep.BEFORE_RELOAD
     if started is None:
         return ExecutionStep.ORDERED
     if operation.action == "stop":
@@ -127,7 +136,7 @@ def operation_for_step(operation: Operation, step: ExecutionStep, started: Start
     parameters = {name: value for name, value in started.parameters.items() if name not in _OF_OPERATIONS}
     parameters.update((name, value) for name, value in operation.parameters.items() if name in _OF_OPERATIONS)
     meta = {name: value for name, value in operation.meta.items() if name not in _OF_THE_INSTANCE}
-    action = "monitor" if step is ExecutionStep.LOOK else operation.action
+    action = "monitor" if step in PROBE_STEPS else operation.action
     if _NAME in meta:
         meta[_NAME] = action
     return msgspec.structs.replace(

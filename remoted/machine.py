@@ -14,7 +14,18 @@ from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecuto
 from crmd.member.local_executor import LocalExecutor, NodeEffect, TableHere
 from crmd.member.recorder import RESEND_TIMER
 from crmd.outbox import Outbox, TellDc, take
-from crmd.peer_messages import Leased, OrderDone, Recorded, RemoteState, Results, Rival, Stopping, ToMachine, WasFenced
+from crmd.peer_messages import (
+    SERVICE_RELOADS,
+    Leased,
+    OrderDone,
+    Recorded,
+    RemoteState,
+    Results,
+    Rival,
+    Stopping,
+    ToMachine,
+    WasFenced,
+)
 from crmd.remote_messages import (
     Beat,
     Claim,
@@ -288,7 +299,11 @@ class RemoteMachine:
             return
         self._owner.joined = True
         unrecorded, in_flight = self._node.recorder.unrecorded(), self._node.open_orders.in_flight()
-        self._send_to_owner(RemoteState(self._incarnation, self._number, table, unrecorded, in_flight, self._stopping))
+        self._send_to_owner(
+            RemoteState(
+                self._incarnation, self._number, table, unrecorded, in_flight, self._stopping, (SERVICE_RELOADS,)
+            )
+        )
 
     def _send_to_owner(self, message: MachineToMember) -> None:
         """Send a message to the cluster member that controls this node, if this node has joined the cluster through it.

@@ -64,6 +64,7 @@ from crmd.recorded.transition_actions import (
 )
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
+from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
 from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph
 
@@ -405,6 +406,12 @@ class Execution:
 
     # Executing actions
 
+    def run_outside_transition(self, node: str, operation: Operation, now: Milliseconds) -> None:
+        """Request an operation while the cluster is idle. Its resource is not scheduled until the operation ends."""
+        self._adopted.add(node, (InFlightOperation(node, operation, now),), now)
+        self.routes.send(node, Order(OrderStamp(self._term.view, self._term.round, self._me, self.number), operation))
+        self.request_scheduler_run(now)  # The DC is no longer idle.
+
     def _fire(self, action: Action, key: str, now: Milliseconds) -> None:
         node = action.node_name or ""
         stamp = OrderStamp(self._term.view, self._term.round, self._me, self.number)
@@ -510,7 +517,8 @@ class Execution:
     def expire_inherited(self, now: Milliseconds) -> None:
         """Record a failure for each operation that an earlier DC started and whose result is overdue."""
         for node, operation in self._adopted.lost(now):
-            self._record_lost(node, operation)
+            if operation.action != RELOAD_SERVICE:
+                self._record_lost(node, operation)
 
     def fence_again(self, number: int, identity: int, now: Milliseconds) -> None:
         """Retry a fencing action after the backoff that follows a failure."""

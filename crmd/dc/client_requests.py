@@ -13,6 +13,7 @@ from crmd.dc.attribute_dampening import Dampening
 from crmd.dc.ha_cf_rollout import FileChanges
 from crmd.dc.join import Join
 from crmd.dc.outbox import CleanedUp, DcOutbox, FenceForTool, Upkeep
+from crmd.dc.service_reloads import ServiceReloads
 from crmd.messages import (
     ChangeFiles,
     CleanupResource,
@@ -80,6 +81,7 @@ class DcClients:
         self._execution = execution
         self.dampening = Dampening(outbox, term, cib, join, execution)
         self.files = FileChanges(outbox, term, cib, join)
+        self.reloads = ServiceReloads(outbox, term, join, execution)
         self._queue: list[tuple[str, Forward]] = []
         self._waiting: dict[tuple[str, int], None] = {}
         self._cleanups: dict[str, _Cleanup] = {}

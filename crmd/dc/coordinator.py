@@ -264,6 +264,7 @@ class Coordinator:
     def on_action_reply(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
         """Handle a member's reply to an action request that produces no operation result."""
         self.join.no_longer_in_flight(sender, message.key)
+        self.clients.reloads.on_action_reply(sender, message)
         if not self.clients.on_action_reply(message):
             self.execution.on_action_reply(sender, message, now)
 

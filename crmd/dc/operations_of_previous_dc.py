@@ -25,7 +25,7 @@ class _Adopted(NamedTuple):
 
 
 class InheritedOperations:
-    """The operations that were already running on nodes when they joined this DC.
+    """The operations that were already running on nodes when they joined this DC, and service reloads.
 
     They are matched by node, transition key and resource, because operations that a node starts itself share one key.
     """
@@ -59,6 +59,10 @@ class InheritedOperations:
     def adopt(self, node: str, found: Iterable[InFlightOperation], now: Milliseconds) -> None:
         """Track the running operations that a node reported when it joined, replacing any that it reported earlier."""
         self.drop(node)
+        self.add(node, found, now)
+
+    def add(self, node: str, found: Iterable[InFlightOperation], now: Milliseconds) -> None:
+        """Track operations that belong to no transition of this DC."""
         for what in found:
             operation = what.operation
             deadline = Milliseconds(now + operation.timeout_ms + operation.start_delay_ms + _GRACE_MS)

@@ -16,6 +16,7 @@ from crmd.events import ToExecutor
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import CancelOrder, ForgetOrder, Order, OrderDone
 from crmd.recorded.operation_history import NOT_KEPT
+from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import (
     Acknowledge,
     Cancel,
@@ -111,7 +112,10 @@ class ExecutorRequests:
                 self._answer(entry.key if entry is not None else operation.transition_key, "done")
             return Ending.ANSWERED
         if operation.action in NOT_KEPT:
-            self._answer(operation.transition_key, "done" if result.succeeded else "failed")
+            done = OrderDone(operation.transition_key, "done" if result.succeeded else "failed")
+            if operation.action == RELOAD_SERVICE:
+                done = OrderDone(done.key, done.outcome, result.exit_reason, result.exit_code)
+            self._outbox.put(TellDc(done))
             self._outbox.put(ToExecutor(Acknowledge(result.call_id)))  # No DC will acknowledge this result.
             return Ending.ANSWERED
         return Ending.OWN if own and not operation.interval_ms else Ending.HISTORY

@@ -15,7 +15,7 @@ from crmd.outbox import Outbox
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Reset
 from ipc.text.integer_parsing import is_number
-from lrmd.action_types import announces_migration
+from lrmd.action_types import RELOAD_SERVICE, announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
 from pengine.graph import MAY_ARRIVE_FROM
 
@@ -104,8 +104,8 @@ class ActiveResources:
 
     def _note_arrival(self, result: Finished) -> None:
         operation = result.operation
-        if operation.action == "notify":
-            return  # A notification does not reflect the state of the local instance.
+        if operation.action in ("notify", RELOAD_SERVICE):
+            return  # These results do not reflect the state of the local instance.
         if announces_migration(operation) or MAY_ARRIVE_FROM in operation.meta:
             self._awaited[operation.resource] = None
         elif not (operation.interval_ms or result.was_cancelled or operation.transition_key == LOCAL_STOP_KEY):

@@ -6,14 +6,14 @@ from collections.abc import Callable
 
 from cib.typed_views.status_view import HistoryEntryView
 from crmd.recorded.live_migrations import without_finished_migrations
-from lrmd.action_types import is_expected
+from lrmd.action_types import RELOAD_SERVICE, is_expected
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
 
 Place = tuple[str, str, int]
 """A history slot: resource, action and interval. All non-recurring operations of a resource share one slot."""
 
 
-NOT_KEPT = ("notify", "meta-data", "validate-all")
+NOT_KEPT = ("notify", "meta-data", "validate-all", RELOAD_SERVICE)
 """The actions whose results do not reflect a resource's state and are not recorded in its history."""
 
 

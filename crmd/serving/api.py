@@ -55,6 +55,7 @@ from crmd.messages import (
     ReadIncidents,
     ReadMetadata,
     ReadOutput,
+    ReloadResource,
     RunCommand,
     Subscribe,
     TryWrites,
@@ -355,6 +356,7 @@ class ClientApi:
                 client.send(Messaging(request.id, status) if status is not None else silent)
             case (
                 CleanupResource()
+                | ReloadResource()
                 | ConfirmFenced()
                 | Fence()
                 | FenceHistory()

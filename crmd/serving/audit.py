@@ -26,6 +26,7 @@ from crmd.messages import (
     Fence,
     FenceHistory,
     Output,
+    ReloadResource,
     RunCommand,
     UpdateAttribute,
 )
@@ -98,6 +99,8 @@ def _description(request: ClientRequest) -> str:
         case CleanupResource():
             what = "the whole history" if request.refresh else "failures"
             return f"clean up {what} of {request.resource or 'all resources'} on {request.node or 'all nodes'}"
+        case ReloadResource(resource=resource, node=node):
+            return f"reload {resource} on {node}"
         case Fence(target=target, action=action):
             return f"fence {target} ({action})"
         case ConfirmFenced(target=target):

@@ -19,6 +19,7 @@ from cib.operations import read
 from cib.replica_messages import Outcome
 from cib.requests import Request as CibRequest
 from crmd.dc.ha_cf_rollout import NOT_ALL
+from crmd.dc.service_reloads import NOT_SUPPORTED
 from crmd.events import ClientAsked, ToClient, ToExecutor
 from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
@@ -42,12 +43,13 @@ from crmd.messages import (
     ReadIncidents,
     ReadMetadata,
     ReadOutput,
+    ReloadResource,
     RunCommand,
     UpdateAttribute,
     WaitIdle,
 )
 from crmd.outbox import Outbox, TellDc
-from crmd.peer_messages import DAMPENING, ERRANDS, FILES, Forward, ForwardAnswer
+from crmd.peer_messages import DAMPENING, ERRANDS, FILES, SERVICE_RELOADS, Forward, ForwardAnswer
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
@@ -137,13 +139,15 @@ class ToolRequests:
                 self._outbox.put(ToolWrite(number, request.requests, user, event.program, request.force))
             case UpdateAttribute():
                 self._update_attribute(number, request, user, event.program)
-            case CleanupResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if not self._may(
-                user, request
+            case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if (
+                not self._may(user, request)
             ):
                 node = request.target if isinstance(request, Fence | ConfirmFenced) else request.node or "all nodes"
                 text = f"permission denied: this request requires write access to the status of {node} in the ACLs"
                 self._close(number, Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text))
-            case CleanupResource() | Fence() | ConfirmFenced():
+            case ReloadResource() if not self._all_know(SERVICE_RELOADS):
+                self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, NOT_SUPPORTED))
+            case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced():
                 self._outbox.put(TellDc(Forward(number, request, user, event.asker)))
             case ChangeFiles():
                 self._change_files(number, request, user, event.asker)
@@ -175,7 +179,7 @@ class ToolRequests:
                 return msgspec.structs.replace(request, target=self._cib.name_of(target))
         return request
 
-    def _may(self, user: str, request: CleanupResource | Fence | ConfirmFenced | CheckFencing) -> bool:
+    def _may(self, user: str, request: CleanupResource | ReloadResource | Fence | ConfirmFenced | CheckFencing) -> bool:
         """Return whether ACLs allow the user to request a cleanup, a fencing, a fencing confirmation or a fence device
         test.
 
@@ -184,7 +188,7 @@ class ToolRequests:
         document, subject = self._cib.document, Subject.of(user)
         if isinstance(request, CheckFencing):
             return may_change_status(document, subject, request.node)
-        if isinstance(request, CleanupResource):
+        if isinstance(request, CleanupResource | ReloadResource):
             return may_change_status(document, subject, request.node, request.resource)
         return may_change_status(document, subject, request.target)
 
@@ -396,6 +400,9 @@ class ToolRequests:
                 case ChangeFiles():
                     text = "the DC changed before all members had answered; it is safe to run the command again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
+                case ReloadResource():
+                    text = "the membership or the DC changed, so it is unknown whether the service was reloaded"
+                    self._close(number, Failed(entry.request.id, exit_codes.ERROR, text))
                 case Fence() if entry.dc:
                     pass  # The previous DC completes the fencing and reports the result.
                 case Fence() | CleanupResource() | ConfirmFenced() | WaitIdle():

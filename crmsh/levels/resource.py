@@ -12,6 +12,7 @@ if TYPE_CHECKING:
         resource_failures,
         resource_moves,
         resource_parameters,
+        resource_reload,
         resource_roles,
         resource_secrets,
         resource_status,
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 else:
     resource_moves = on_demand("crmsh.levels.resource_moves")
     resource_parameters = on_demand("crmsh.levels.resource_parameters")
+    resource_reload = on_demand("crmsh.levels.resource_reload")
     resource_roles = on_demand("crmsh.levels.resource_roles")
     resource_secrets = on_demand("crmsh.levels.resource_secrets")
     resource_status = on_demand("crmsh.levels.resource_status")
@@ -42,6 +44,8 @@ LEVEL = Level(
                 repeat=True, changes=True, example="stop vip"),
         Command("restart", resource_roles.restart, "restart RSC…", "restart resources", minimum=1,
                 arguments=("resource",), repeat=True, example="restart web"),
+        Command("reload", resource_reload.reload, "reload RSC [NODE]", "make a service reread its configuration files",
+                minimum=1, maximum=2, arguments=("resource", "node"), example="reload web"),
         Command("promote", resource_roles.promote, "promote CLONE", "allow a promotable clone to be promoted",
                 minimum=1, maximum=1, arguments=("clone",), changes=True, example="promote db-clone"),
         Command("demote", resource_roles.demote, "demote CLONE", "demote all instances of a promotable clone",

@@ -22,7 +22,7 @@ from lrmd.systemd import drop_in
 LSB_VARIABLE = "PACEKEEPER_LSB_DIRS"
 BUS = Path("/run/dbus/system_bus_socket")
 
-_OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor"}
+_OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor", "reload": "reload"}
 """Maps init script actions to the corresponding unit operations."""
 
 
@@ -74,7 +74,7 @@ class Scripts:
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if action == "meta-data":
             return ImmediateResult(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
-        if action not in (*_OF_UNITS, "reload", "restart"):
+        if action not in (*_OF_UNITS, "restart"):
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         script, found = executable(agent, path), self._handover(path)
         if found.asks and self._units.is_masked_by_package(unit):
@@ -83,6 +83,8 @@ class Scripts:
         hands_over = found.hands_over and not arguments  # The libraries treat the first argument as the action.
         if hands_over and action in _OF_UNITS and has_bus():
             return self._units.launch(_OF_UNITS[action], unit, script)
+        if action == "reload" and not hands_over and "reload" not in read_text(path):
+            return ImmediateResult(OcfExit.UNIMPLEMENTED)  # Many scripts silently ignore an unknown action.
         environment = dict(self._base)
         if found.asks and self._units.is_masked(unit):
             if action not in ("stop", "status"):

@@ -89,7 +89,7 @@ class SystemdClass:
         unit = unit_name(agent.type)
         if action == "meta-data":
             return ImmediateResult(OcfExit.OK, self._metadata(agent, unit))
-        if action not in ("start", "stop", "monitor"):
+        if action not in ("start", "stop", "monitor", "reload"):
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         if not is_name(unit):
             raise AgentNotFound(agent, "this is not a valid systemd unit name")
@@ -100,7 +100,7 @@ class SystemdClass:
         return self.launch(action, unit)
 
     def launch(self, action: str, unit: str, *script: str) -> Launch:
-        """Return the command that starts, stops or monitors a unit, with its init script if it has one."""
+        """Return the command that starts, stops, reloads or monitors a unit, with its init script if it has one."""
         return Launch((_MODULE, action, unit, *script), dict(self._base), module=_MODULE, standard="systemd")
 
     def _metadata(self, agent: AgentName, unit: str) -> str:

@@ -127,6 +127,13 @@ class Systemd:
         """Queue a job such as `StartUnit` or `StopUnit`, replacing conflicting jobs, and return its path."""
         return str(self._manage(method, "ss", unit, "replace")[0])
 
+    def can_reload(self, path: str) -> bool:
+        return bool(self._get(path, _UNIT, "CanReload"))
+
+    def reload_unit(self, unit: str) -> str:
+        """Queue a reload job and return its path. It neither starts the unit nor cancels a pending stop."""
+        return str(self._manage("ReloadUnit", "ss", unit, "fail")[0])
+
     def ref_unit(self, unit: str) -> None:
         """Prevent systemd from unloading a unit, and so losing its result, while this connection is open."""
         self._manage("RefUnit", "s", unit)

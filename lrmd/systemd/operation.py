@@ -1,4 +1,4 @@
-"""The program that starts, stops or monitors one systemd unit. Its arguments are `ACTION UNIT [SCRIPT]`.
+"""The program that starts, stops, reloads or monitors one systemd unit. Its arguments are `ACTION UNIT [SCRIPT]`.
 
 An umbrella unit is checked through its dependent units, and a unit without a process through its init script. Exit
 codes and exit reasons follow OCF. When the executor terminates the program at its timeout, the exit reason names the
@@ -79,15 +79,15 @@ class _Operation:
         self._name = name
         self._script = script
         self._job = ""
-        """The path of the start job, once it is queued."""
+        """The path of the start or reload job, once it is queued."""
         self._ordered: tuple[list[str], float] = [], 0.0
-        """The units being started, and the time of the request."""
+        """The units being started or reloaded, and the time of the request."""
         self.waits_for = "systemd has not answered"
         """The reason to report if the operation times out."""
 
     def run(self, action: str) -> UnitVerdict:
         """Perform the action. The executor enforces the timeout."""
-        do = {"start": self._start, "stop": self._stop, "monitor": self._monitor}[action]
+        do = {"start": self._start, "stop": self._stop, "monitor": self._monitor, "reload": self._reload}[action]
         while True:
             try:
                 with contextlib.closing(Systemd()) as systemd:
@@ -101,7 +101,7 @@ class _Operation:
                 return UnitVerdict(Exit.GENERIC, str(error))
 
     def with_journal(self, verdict: UnitVerdict) -> UnitVerdict:
-        """Append the units' recent journal messages to the exit reason of a failed start."""
+        """Append the units' recent journal messages to the exit reason of a failed start or reload."""
         said = journal.recent_messages(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
         return UnitVerdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
 
@@ -210,6 +210,22 @@ class _Operation:
                 return UnitVerdict(Exit.GENERIC, denial.reason)
             self.waits_for = denial.reason
             systemd.wait()
+
+    def _reload(self, systemd: Systemd, service: _Service) -> UnitVerdict:
+        """Reload the unit, or the parts of an umbrella unit, whose own job would not report their failures."""
+        parts = [unit for unit, state in self._states(systemd, service.needed).items() if state.is_running]
+        units = [unit for unit in parts or [service.unit] if systemd.can_reload(systemd.load(unit))]
+        if not units:
+            return UnitVerdict(Exit.UNIMPLEMENTED, "the unit does not support reloading")
+        _follow(systemd, service)
+        for unit in units:
+            self._ordered = [unit], time.time()
+            self._job = systemd.reload_unit(unit)
+            while self._states(systemd, [unit])[unit].has_job or not (result := systemd.job_result(self._job)):
+                systemd.wait()
+            if result != "done":
+                return UnitVerdict(Exit.GENERIC, f"the reload job of {unit} ended with the result '{result}'")
+        return UnitVerdict(Exit.OK)
 
     def _stop(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.recorded_units(self._name)[1:]]))

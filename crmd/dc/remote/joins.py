@@ -131,6 +131,7 @@ class RemoteJoins:
         self._execution.node_unavailable(node, now)
         unprobed = frozenset(each.resource for each in state.table.resources if each.unknown)
         self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
+        self._routes.capabilities[node] = state.knows
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined through {member}", node=node)
         parts = bundle_node_mapping.by_node(node, state.table, state.unrecorded, state.in_flight)

@@ -18,6 +18,7 @@ from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.checks.membership import MembershipWatch
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
+from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import Operation, inner_name
 
 HURRIED_MAX = 4
@@ -65,6 +66,7 @@ class ResourceWatch(Watch):
         if operation.action == "monitor" and self._left.get(operation.resource) == node:
             del self._left[operation.resource]  # The resource is monitored again, so the other invariants apply.
         self._follow_migration(node, operation)
+        follows_reload = self._last_action.get((node, operation.resource)) == RELOAD_SERVICE
         self._last_action[node, operation.resource] = operation.action
         self._unnoticed.discard((node, operation.resource))
         if operation.action == "monitor":
@@ -73,6 +75,8 @@ class ResourceWatch(Watch):
         if operation.action == "monitor":
             # If the parameters have changed, one probe runs with both the old and the new ones.
             key += f" {sorted(operation.parameters.items())}"
+            if follows_reload and (node, operation.transition_key) in self._performed:
+                key += " after the reload"  # A reload includes one probe before it and one after it.
         if operation.interval_ms:
             self._monitored(node, operation)
             return
