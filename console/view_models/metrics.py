@@ -22,6 +22,7 @@ from crmd.messages import Disks
 from heartbeat.messages import Status
 from host.health.link_status import rings, votes_needed
 from ipc.transport.safe_decoding import from_json
+from manage.status.fencing_attempts import failed_attempts
 from manage.status.health_check_results import RESULTS, check_results
 from manage.status.health_finding import WELL
 from manage.status.model import ClusterStatus, ResourceView
@@ -48,6 +49,7 @@ def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
         *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
         *_services(snapshot.brief_status),
         *_health(snapshot),
+        *_fencing(status),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
         lines += _messaging(contact.messaging, {node.name: node.id for node in status.nodes})
@@ -228,6 +230,16 @@ def _health(snapshot: Snapshot) -> Iterator[str]:
     yield from _family(
         "health_findings", "The number of health check findings that did not pass", counts, prefix="pacekeeper_"
     )
+
+
+def _fencing(status: ClusterStatus) -> Iterator[str]:
+    failed = Counter[str]()
+    for attempts in failed_attempts(status.fencing):
+        if not attempts.overcome:
+            failed[attempts.newest.target.lower()] += len(attempts.failed)
+    samples = (({"node": node.name}, str(failed[node.name.lower()])) for node in status.nodes)
+    text = "Failed attempts in a node's fencing history; 0 once the node has been fenced"
+    yield from _family("fencing_failures", text, samples, prefix="pacekeeper_")
 
 
 def _fail_counts(status: ClusterStatus) -> Iterator[Sample]:

@@ -15,6 +15,8 @@ def assert_documentation_is_installed(shell: Callable[[str], str]) -> None:
 
     scripts = shell("find /usr/share/pacekeeper/alerts/ -type f -perm -555 -printf '%f '").split()
     assert set(scripts) == {script.name for script in (ROOT / "examples/alerts").iterdir()}
+    monitoring = shell("ls /usr/share/pacekeeper/monitoring/").split()
+    assert set(monitoring) == {file.name for file in (ROOT / "examples/monitoring").iterdir()}
 
     pages = ["man5/ha.cf.5", *(f"man8/{name}.8" for name in ("pacekeeper", *COMMANDS.keys() - DAEMONS.keys()))]
     report_missing = "zcat /usr/share/man/$page.gz | grep -qi '^.TH.*pacekeeper' || echo $page"
