@@ -122,9 +122,10 @@ def status_text(backend: Backend) -> str:
 def status_document(arguments: list[str], backend: Backend) -> json_html_output.Status:
     """Return the status that these options select. Raises Failure or CibError."""
     try:
-        given = parse(TOOL.options, [word for word in arguments if word != "--output-as=json"])
-        if any(map(given.has, ("simple", "as-xml", "as-html", "html-cgi", "daemonize", "xml-file", *TOOL.refused))):
-            raise UsageError("an argument selects another input or output")
+        given = parse(TOOL.options, arguments)
+        others = ("simple", "as-xml", "as-html", "html-cgi", "daemonize", "output-to", "xml-file", *TOOL.refused)
+        if given.get("output-as", "json") != "json" or any(map(given.has, others)):
+            raise UsageError("an argument selects another input or output; omit that argument or --json")
         options, live = _sections(given, "json"), query_controller_status(backend)
         status = _selected_status(given, backend.parsed(), options, live, with_services=True)
     except UsageError as error:
