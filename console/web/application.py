@@ -31,6 +31,12 @@ from console.view_models.resources import ResourceFilter, filter_resources, list
 from console.view_models.services import chips
 from console.web.access_pages import AccessRoutes
 from console.web.action_routes import ActionRoutes
+from console.web.api_documents import (
+    NodeList,
+    OperationList,
+    PlanList,
+    ServiceList,
+)
 from console.web.configuration_api import Configuration
 from console.web.draft_api import DraftApi
 from console.web.draft_editing import EditorRoutes
@@ -52,7 +58,7 @@ from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
 from manage.common.tool_error import Failure
-from manage.simulation.placement_explanation import text_lines
+from manage.simulation.placement_explanation import ExplainedPlacement, text_lines
 
 
 class Help:
@@ -144,17 +150,15 @@ def application(engine: PageThread, memory: int | None = None) -> Starlette:
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
             data("/health", lambda p, r: health(p)),
-            data(
-                "/services", lambda p, r: {"state": p.brief_status.summary.state, "services": p.brief_status.services}
-            ),
+            data("/services", lambda p, r: ServiceList(p.brief_status.summary.state, p.brief_status.services)),
             data("/resources", lambda p, r: filter_resources(p, _choice(r))),
             data("/resources/{name}", lambda p, r: resource_details(p, _name(r))),
             data("/resources/{name}/explanation", _explanation),
             data("/constraints", lambda p, r: constraints(p, _text(r))),
-            data("/nodes", lambda p, r: {"nodes": nodes(p)}),
+            data("/nodes", lambda p, r: NodeList(nodes(p))),
             data("/nodes/{name}", lambda p, r: node_details(p, _name(r))),
-            data("/plans", lambda p, r: {"plans": p.plans}),
-            data("/operations", lambda p, r: {"operations": events(p.status)}),
+            data("/plans", lambda p, r: PlanList(p.plans)),
+            data("/operations", lambda p, r: OperationList(events(p.status))),
             Route(f"{_API}/events", stream),
             Route("/metrics", figures),
             Route("/static/{name}", _static),
@@ -215,10 +219,10 @@ def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {"graph": resource_graph(snapshot, _text(request)), "text": _text(request), "lay_out": lay_out}
 
 
-def _explanation(snapshot: Snapshot, request: Request) -> dict[str, object]:
+def _explanation(snapshot: Snapshot, request: Request) -> ExplainedPlacement:
     """Explain a resource's placement, optionally for the node in the query string."""
     found = snapshot.explanation(_name(request), request.query_params.get("node", ""))
-    return {"explanation": found, "lines": text_lines(found)}
+    return ExplainedPlacement(found, text_lines(found))
 
 
 def _name(request: Request) -> str:

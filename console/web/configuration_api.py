@@ -12,6 +12,9 @@ from console.cluster_snapshot import Snapshot
 from console.drafts.agent_metadata import agent_named, all_agents
 from console.drafts.text_editing import lines_of, object_of
 from console.drafts.wizards import wizard_named
+from console.web.api_documents import (
+    AgentList,
+)
 from console.web.draft_route_helpers import DraftContext
 from console.web.error_responses import API
 from ipc import exit_codes
@@ -57,7 +60,7 @@ class Configuration:
 
     async def _agents(self, request: Request) -> Response:
         """List the agents installed on this node."""
-        return _json({"agents": all_agents()})
+        return _json(AgentList(all_agents()))
 
     async def _agent(self, request: Request) -> Response:
         """Return an agent's metadata."""

@@ -19,6 +19,12 @@ from console.drafts.editing import EditTarget, open_object, save
 from console.drafts.store import APPLY
 from console.drafts.text_editing import add_lines, object_of
 from console.web.action_confirmation import NotConfirmed
+from console.web.api_documents import (
+    DraftChanges,
+    DraftList,
+    DraftProblems,
+    DraftSummary,
+)
 from console.web.configuration_api import LINES, XML, etag, negotiated_response
 from console.web.draft_route_helpers import DraftContext
 from console.web.error_responses import API, path_of, problem
@@ -87,7 +93,7 @@ class DraftApi:
     async def _all(self, request: Request) -> Response:
         """List the user's drafts."""
         mine = await self._room.run(request, lambda snapshot: self._room.drafts.for_user(context_of(request).user))
-        return _json({"drafts": [{"id": each.name, "names": each.stage.names, "used": each.used} for each in mine]})
+        return _json(DraftList([DraftSummary(each.name, each.stage.names, each.used) for each in mine]))
 
     async def _begin(self, request: Request) -> Response:
         """Create a draft from the crm syntax in the request body."""
@@ -181,13 +187,13 @@ class DraftApi:
         """Return the differences between a draft and the active configuration."""
         await self._room.preload_draft_agents(request)
         told = await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot))
-        return _json({"contradictions": told.contradictions, "objects": told.objects})
+        return _json(DraftChanges(told.contradictions, told.objects))
 
     async def _problems(self, request: Request) -> Response:
         """Return a draft's validation problems, errors first."""
         await self._room.preload_draft_agents(request)
         return _json(
-            {"problems": await self._room.run(request, lambda snapshot: self._room.problems(request, snapshot))}
+            DraftProblems(await self._room.run(request, lambda snapshot: self._room.problems(request, snapshot)))
         )
 
     async def _effects(self, request: Request) -> Response:

@@ -15,6 +15,9 @@ from console.cluster_snapshot import Snapshot
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
 from console.page_render_thread import PageThread
 from console.view_models.last_operations import events
+from console.web.api_documents import (
+    TransitionList,
+)
 from console.web.cluster_history import HistoryScope
 from console.web.error_responses import API, problem
 from console.web.history import HistoryQueries, ReportDownload
@@ -145,11 +148,11 @@ class HistoryRoutes:
         headers = {"content-disposition": f'attachment; filename="{found.name}"'}
         return Response(found.content, media_type="application/gzip", headers=headers)
 
-    async def _transitions(self, request: Request) -> Values:
+    async def _transitions(self, request: Request) -> TransitionList:
         """Return only the transitions in the timeline."""
         story = await self._history.timeline(request)
         told = [one for one in story.happenings if one.kind == "transition"]
-        return {"transitions": told, "since": story.since, "more": story.more, "missing": story.missing}
+        return TransitionList(told, story.since, story.more, story.missing)
 
 
 def _asked(request: Request, place: HistoryScope) -> Values:
