@@ -71,6 +71,7 @@ LEVEL = Level(
         "ra": "crmsh.levels.ra",
         "maintenance": "crmsh.levels.maintenance",
         "options": "crmsh.levels.options",
+        "query": "crmsh.levels.query",
         "sbd": "crmsh.levels.sbd",
         "script": "crmsh.levels.wizards",
         "site": "crmsh.levels.site",
