@@ -15,7 +15,7 @@ from crmsh.help.program_usage import PROGRAMS, program_help
 from crmsh.help.texts import SAME_PAGE, line_page
 from crmsh.levels.help import SHELL_HELP, command_description, command_example, level_path, levels_below
 from crmsh.levels.root import LEVEL as ROOT
-from docs import make_options
+from docs import make_json_reference, make_options
 from heartbeat.config.ha_cf_reference import FILE_FORMAT, IGNORED_SECTION
 from manage.language.keywords import USAGES
 
@@ -29,6 +29,7 @@ def pages() -> dict[str, str]:
     """Return the Markdown of each generated page by file name."""
     blocks = {
         "crm-reference.md": _crm_reference(),
+        "json-reference.md": make_json_reference.page(),
         "tools.md": _tools(),
         "ha-cf.md": _ha_cf(),
         "options.md": [make_options.page().rstrip()],
