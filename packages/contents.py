@@ -55,8 +55,8 @@ class Contents:
         self.below(environment).parent.mkdir(parents=True)
         self.files = self.files.rename(self.below(environment))
         self.below(HOME / "bin").symlink_to(_PROGRAMS.relative_to(HOME))
-        for link in (DOCUMENTS / "manual", Path("/usr/share", NAME, "alerts")):
-            self.below(link).parent.mkdir(parents=True)
+        for link in (DOCUMENTS / "manual", Path("/usr/share", NAME, "alerts"), Path("/usr/share", NAME, "monitoring")):
+            self.below(link).parent.mkdir(parents=True, exist_ok=True)
             self.below(link).symlink_to(os.path.relpath(HOME / "current" / SHARED / NAME / link.name, link.parent))
         changeable = settings(_PROGRAMS, family)
         for path, text in (changeable | units(directory_of_units, _PROGRAMS)).items():
