@@ -28,6 +28,7 @@ from ipc.system.linux_distribution import Family
 NAME = "pacekeeper"
 HOME = Path("/usr/lib/pacekeeper")
 DOCUMENTS = Path("/usr/share/doc") / NAME
+ANSIBLE_ROLE = Path("/usr/share/ansible/roles") / NAME
 SOURCES = Path(__file__).parent
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 _PROGRAMS = HOME / "current/bin"
@@ -63,6 +64,8 @@ class Contents:
             self.write(path, text)
         for service in sorted(SOURCES.glob("firewalld/*.xml")):
             self.write(Path("/usr/lib/firewalld/services", service.name), service.read_text(encoding="utf-8"))
+        for file in sorted(SOURCES.glob(f"ansible/{NAME}/*/*.*")):
+            self.write(ANSIBLE_ROLE / file.parent.name / file.name, file.read_text(encoding="utf-8"))
         return list(changeable)
 
     def filled(self, template: Path, values: Mapping[str, str]) -> str:

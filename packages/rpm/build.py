@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from contents import DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, bundled_packages, changes
+from contents import ANSIBLE_ROLE, DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, bundled_packages, changes
 
 from host.commands import COMMANDS
 from host.install import pcs_wrapper
@@ -68,7 +68,7 @@ def _shared_with_others() -> list[Path]:
 
 def _files(contents: Contents, changeable: list[Path]) -> Iterator[str]:
     """Yield the entries of %files. %post creates the state directories, so that updates do not reset their modes."""
-    whole = {HOME: "", Path("/usr/share", NAME): "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
+    whole = {HOME: "", ANSIBLE_ROLE: "", Path("/usr/share", NAME): "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
     yield from (f"{kind}{path}" for path, kind in whole.items())
     yield f"%dir {_UNITS}/pacemaker.service.d"
     for found in sorted(contents.root.rglob("*")):

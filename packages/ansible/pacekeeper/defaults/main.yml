@@ -1,0 +1,11 @@
+# For these variables, see 'crm help manual ansible'. pacekeeper_cluster_name has no default.
+pacekeeper_group: pacekeeper
+pacekeeper_engine: heartbeat
+pacekeeper_create: false
+pacekeeper_init_options: []
+pacekeeper_standby: false
+pacekeeper_replace: []
+pacekeeper_remove: []
+pacekeeper_configuration: ""
+pacekeeper_apply_options: [--wait]
+pacekeeper_secrets: {}

@@ -1,0 +1,48 @@
+- name: Check the node names
+  ansible.builtin.assert:
+    quiet: true
+    that: _pacekeeper_names | unique | difference(pacekeeper_remove) | length == _pacekeeper_seen | length
+    fail_msg: The host names {{ _pacekeeper_names | join(', ') }} must be unique and must not be in pacekeeper_remove.
+
+- name: Create the cluster
+  ansible.builtin.include_tasks: create.yml
+  when: _pacekeeper_quorate == []
+
+- name: Check the running cluster
+  ansible.builtin.include_tasks: verify.yml
+  when: _pacekeeper_quorate != []
+
+# One at a time, because firewalls usually open only the first invitation port.
+- name: Add the missing nodes
+  ansible.builtin.include_tasks: join.yml
+  loop: "{{ _pacekeeper_joining }}"
+  loop_control:
+    loop_var: _pacekeeper_new
+    label: "{{ _pacekeeper_new.host }}"
+
+- name: Configure the cluster
+  when: _pacekeeper_quorate != [] or not ansible_check_mode
+  block:
+    # The loop contains only names, because Ansible prints its items.
+    - name: Store the secrets
+      vars:
+        _pacekeeper_store: [resource, secret, "{{ item | dirname }}", store, "{{ item | basename }}"]
+      pacekeeper_crm:
+        command: "{{ _pacekeeper_store }}"
+        check_command: "{{ ['--dry-run'] + _pacekeeper_store }}"
+        stdin: "{{ pacekeeper_secrets[item] | string }}"
+      loop: "{{ pacekeeper_secrets | list }}"
+
+    - name: Apply the configuration
+      pacekeeper_crm:
+        command: "{{ ['configure', 'apply'] + pacekeeper_apply_options + ['-'] }}"
+        check_command: "{{ ['configure', 'apply', '--check'] + pacekeeper_apply_options + ['-'] }}"
+        stdin: "{{ lookup('ansible.builtin.template', pacekeeper_configuration, convert_data=false) | string }}"
+      when: pacekeeper_configuration != ""
+      register: pacekeeper_applied
+
+    - name: Remove nodes
+      pacekeeper_crm:
+        command: "{{ ['cluster', 'remove', '-y', '--if-needed'] + pacekeeper_remove }}"
+        check_command: "{{ ['--dry-run', 'cluster', 'remove', '--if-needed'] + pacekeeper_remove }}"
+      when: pacekeeper_remove != []
