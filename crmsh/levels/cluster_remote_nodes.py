@@ -114,6 +114,10 @@ def remove_remote_node(session: ShellSession, name: str, force: bool) -> None:
         edit(session.backend, partial(_disconnect, name=name, launcher=known.launcher), force)
         if session.backend.live and not session.dry_run:
             wait_until_idle(session)
+    if session.backend.live and not session.dry_run:
+        # Members in standby or offline keep the connection's history. The scheduler would infer a node from that
+        # history, and fence the node once it has no status.
+        session.backend.client().cleanup(name, refresh=True)
     edit(session.backend, partial(_remove_entry, name=name), force)
     delete_node_status(session.backend, name, name)
     if not session.dry_run:
