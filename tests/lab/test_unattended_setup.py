@@ -19,7 +19,7 @@ WATCHED = (
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.parametrize("engine", ["heartbeat", "corosync"])]
 SERVICE = """\
 primitive power stonith:fence_lab socket=/lab/power pcmk_host_list="node1 node2 node3"
-primitive service ocf:lab:Logged
+primitive service ocf:lab:Logged lab=/lab
 location first service rule 1000: #uname ne node2
 """
 JOIN = "pacekeeper crm --json cluster join --if-needed --standby --token-file -"
