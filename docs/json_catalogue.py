@@ -28,6 +28,7 @@ from crmsh.levels import (
     ra,
     remote_administration,
     resource_failures,
+    resource_reload,
     resource_secrets,
     resource_status,
     sbd,
@@ -138,6 +139,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
     ("resource locate", resource_status.Locations, ""),
     ("resource meta, resource param, resource utilization", Value, "`show`"),
     ("resource operations", OperationHistory, ""),
+    ("resource reload", resource_reload.ReloadReport, ""),
     ("resource secret", resource_secrets.SecretResult, "`set`, `store`"),
     ("resource secret", resource_secrets.SecretValue, "`show`"),
     ("resource secret", resource_secrets.SecretComparison, "`check`"),
@@ -165,7 +167,7 @@ _WITHOUT_DOCUMENT = {
     "maintenance": "off on",
     "node": "add clearstate delete fence maintenance online ready standby",
     "options": " ".join(("reset", "save", "set", *PREFERENCES)),
-    "resource": "ban cleanup clear demote maintenance manage move promote refresh reload restart start stop trace "
+    "resource": "ban cleanup clear demote maintenance manage move promote refresh restart start stop trace "
     "unmanage untrace",
     "sbd": "device purge",
     "script": "run",
