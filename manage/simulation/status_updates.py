@@ -37,6 +37,8 @@ class StatusDocument:
 
     def __init__(self, root: Element) -> None:
         self._root = root
+        self._histories: dict[Element, dict[str, list[Element]]] = {}
+        """The `lrm_resource` elements by ID, for each node's `lrm_resources` element."""
         found = root.find("status")
         self.section = found if found is not None else add_element(root, "status")
 
@@ -71,12 +73,25 @@ class StatusDocument:
         self, state: Element, node: str, history: ResourceHistory, entries: tuple[HistoryEntry, ...]
     ) -> None:
         """Add or replace entries in a resource's operation history, as one CIB update."""
-        element = _history_element(state, history)
+        element = self._history_element(state, history)
         for entry in entries:
             values = entry_values(entry, node)
             present = next((item for item in element if item.get("id") == entry.id), None)
             set_values(present if present is not None else add_element(element, "lrm_rsc_op"), values)
         self.count()
+
+    def _history_element(self, state: Element, history: ResourceHistory) -> Element:
+        listing = _child(_child(state, "lrm", id=state.get("id", "")), "lrm_resources")
+        if listing not in self._histories:
+            self._histories[listing] = {}
+            for item in state.iterfind("lrm/lrm_resources/lrm_resource"):
+                self._histories[listing].setdefault(item.get("id", ""), []).append(item)
+        found = self._histories[listing].setdefault(history.id, [])
+        if len(found) != 1:  # With duplicate histories, start a new one.
+            values = {"id": history.id, "class": history.standard, "provider": history.provider, "type": history.type}
+            given = {name: value for name, value in values.items() if value is not None}
+            found.append(add_element(listing, "lrm_resource", given))
+        return found[-1]
 
 
 def entry_values(entry: HistoryEntry, node: str) -> dict[str, str]:
@@ -123,15 +138,6 @@ def set_values(element: Element, values: dict[str, str]) -> bool:
     for name in changed:
         element.set(name, values[name])
     return bool(changed)
-
-
-def _history_element(state: Element, history: ResourceHistory) -> Element:
-    listing = _child(_child(state, "lrm", id=state.get("id", "")), "lrm_resources")
-    found = [item for item in state.iterfind("lrm/lrm_resources/lrm_resource") if item.get("id") == history.id]
-    if len(found) == 1:  # With duplicate histories, start a new one.
-        return found[0]
-    values = {"id": history.id, "class": history.standard, "provider": history.provider, "type": history.type}
-    return add_element(listing, "lrm_resource", **{name: value for name, value in values.items() if value is not None})
 
 
 def _child(parent: Element, tag: str, **values: str) -> Element:
