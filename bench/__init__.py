@@ -9,6 +9,7 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `cold_start`: startup time of three nodes
 - `scheduling`: scheduler CPU time
 - `commands`, `shell`: latency of the command-line tools and of `crm`
+- `apply`: applying an unchanged file, compared with crmsh's `load update`
 - `cib_writes`: CIB write and query performance (Pacekeeper only)
 - `many`, `nodes`, `remote_nodes`: scaling with many resources, members and remote nodes
 - `console`, `drill`: cost of the web console and of `crm cluster drill` (Pacekeeper only)
