@@ -186,7 +186,7 @@ LEVEL = Level(
         Command("load", configure_load_save.load, "load [xml] {replace|update|push} {FILE|URL|-}",
                 "load configuration objects from a file", minimum=1, maximum=3,
                 arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),
-        Command("apply", configure_apply.apply, "apply [--check] [--wait] [--rollback] [OPTION…] {FILE|URL|-}",
+        Command("apply", configure_apply.apply, "apply [--check] [--wait] [--rollback] {FILE|URL|-}",
                 "change the configuration to match a file", minimum=1, arguments=("file",), repeat=True,
                 example="apply --check site.crm"),
         Command("import", configure_import.import_files, "import [NODE=]FILE…",

@@ -10,11 +10,13 @@ from msgspec import Struct
 
 from cib.document import Document
 from cib.tree.xml import Element
+from cib.values.scalars import is_false
 from cib.values.validation_reports import Report
 from crmsh.levels.command_framework import DRY_RUN_OPTIONS, WAIT, CommandError, ShellSession
 from crmsh.levels.command_progress import print_unless_failure, report_outcome
 from crmsh.levels.configure_commit import find_problems
 from crmsh.levels.configure_load_save import read_source
+from crmsh.levels.dry_run import run_dry
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc import exit_codes
 from manage.actions.await_services import DownResource, await_services, down_resources
@@ -41,6 +43,7 @@ from manage.configuration.undeclared_values import OperatorState
 from manage.configuration.working_copy import WorkingCopy
 from manage.drill.change_forecast import NewRisk, new_risks, settled
 from manage.drill.forecast_inputs import gather
+from manage.simulation.json_output import PlannedAction, planned_actions
 from manage.text_diff import exact_differences
 
 OPTIONS = (
@@ -52,18 +55,6 @@ OPTIONS = (
     Option("discard", ("--discard-operator-state",)),
 )
 DEFAULT_TIMEOUT = "10min"
-
-
-class PlannedAction(Struct, frozen=True):
-    """An action that the change would cause."""
-
-    action: str
-    """For example start, stop, restart, move, promote or fence."""
-    subject: str
-    """The resource or node."""
-    interrupts: bool
-    """Whether the action interrupts a running resource."""
-    text: str
 
 
 class ApplyReport(Struct):
@@ -97,21 +88,24 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
     if session.has_copy and session.copy.changed:
         raise CommandError("apply: there are pending changes: run 'commit' or 'refresh' first")
     session.drop_copy()
-    run = _ApplyRun(session, given)
+    report = ApplyReport()
     try:
-        run.run()
+        if session.dry_run and not given.has("check"):
+            run_dry(session, lambda: _ApplyRun(session, given, report).run(), cumulative=True)
+        else:
+            _ApplyRun(session, given, report).run()
     finally:
-        session.report(run.report)
+        session.report(report)
     if not session.json:
-        session.out(run.report.result)
+        session.out(report.result)
 
 
 class _ApplyRun:
     """One run of `apply`."""
 
-    def __init__(self, session: ShellSession, given: Parsed) -> None:
+    def __init__(self, session: ShellSession, given: Parsed, report: ApplyReport) -> None:
         self._session, self._backend, self._given = session, session.backend, given
-        self._is_check = given.has("check") or session.dry_run
+        self._is_check = given.has("check")
         self._waits = given.has("wait") or given.has("rollback") or (session.wait and self._backend.live)
         if self._waits and not (self._backend.live or self._is_check):
             raise CommandError(
@@ -120,11 +114,12 @@ class _ApplyRun:
         if given.has("timeout") and not (self._waits or given.has("stop-removed")):
             raise CommandError("apply: --timeout needs --wait, --rollback or --stop-removed")
         self._limit_s = seconds(given.get("timeout", DEFAULT_TIMEOUT), "--timeout")
-        self._file = DeclaredFile(read_source(given.words[0]), given.words[0])
+        name = given.words[0]
+        self._file = DeclaredFile(read_source(name), "standard input" if name == "-" else name)
         self._progress = partial(print_unless_failure, session)
         self._first_cib: Element | None = None
         self._printed: set[str] = set()
-        self.report = ApplyReport()
+        self._report = report
 
     def run(self) -> None:
         """Check or apply the file. Raises Failure."""
@@ -139,16 +134,19 @@ class _ApplyRun:
             if (change := self._prepare(self._session.read_cib())) is not None:
                 self._predict(change)
             return
+        if self._session.dry_run:
+            switch_configuration(backend, self._prepare, None, force=self._session.force)
+            return
         before = StateBeforeChange.now(self._backend) if self._waits else None
         await_stop = self._await_stop if self._given.has("stop-removed") else None
         change = switch_configuration(self._backend, self._prepare, await_stop, force=self._session.force)
-        self.report.applied = change is not None
+        self._report.applied = change is not None
         if before is not None:
             self._verify(change, before)
 
     def _prepare(self, cib: Element) -> WorkingCopy | None:
         """Compute, show and check the change to a CIB. This is repeated if the CIB changes before the write."""
-        report, is_first = self.report, self._first_cib is None
+        report, is_first = self._report, self._first_cib is None
         plan = plan_apply(self._file, cib, discard=self._given.has("discard"))
         if self._first_cib is None:
             self._first_cib = cib
@@ -160,6 +158,8 @@ class _ApplyRun:
                     "same time. Review the difference with --check, then try again",
                     rc=exit_codes.TRY_AGAIN,
                 )
+        if self._backend.live and is_false(cib.get("have-quorum")):
+            self._warn(["this node has no quorum, so its copy of the configuration may be outdated"])
         report.kept, report.overridden = plan.kept, plan.lost
         for text in self._unprinted([*plan.notices, *(f"keeping {each.text}" for each in plan.kept)]):
             self._session.info(text)
@@ -170,7 +170,7 @@ class _ApplyRun:
         self._check_objects(plan.change)
         lines = exact_differences(cib, plan.change.cib, (self._backend.name, self._file.name), self._session.obscured)
         report.result, report.diff = "changed", "".join(f"{line}\n" for line in lines)
-        if is_first:
+        if is_first and (self._is_check or not self._session.dry_run):  # A dry run prints its own diff.
             self._print(report.diff)
         self._check_removals(plan.change)
         return plan.change
@@ -213,13 +213,13 @@ class _ApplyRun:
                 ]
             )
             return
-        report, now, stages = self.report, int(time.time()), [change.cib]
+        report, now, stages = self._report, int(time.time()), [change.cib]
         if self._given.has("stop-removed") and (running := removals_of(change).running):
             stopping = with_stopped(change.base, running).cib
             stages = [stopping, WorkingCopy.between(settled(stopping, now), change.cib).cib]
         known = set(steps_of(Document(change.base)))
         steps = [step for cib in stages for step in steps_of(Document(cib)) if step not in known]
-        report.actions = [PlannedAction(each.action, each.subject, each.interrupts, each.text) for each in steps]
+        report.actions = planned_actions(steps)
         self._print("\n".join(map(format_step, steps)) or "the cluster would take no action")
         before, after = settled(change.base, now), settled(stages[-1], now)
         already = {each.resource for each in down_resources(Document(before))}
@@ -238,12 +238,12 @@ class _ApplyRun:
         """Wait for the services. If any fails, roll back on request and raise CommandError."""
         problems: list[str] = []
         try:
-            self.report.down = await_services(self._backend, self._progress, self._limit_s)
+            self._report.down = await_services(self._backend, self._progress, self._limit_s)
             if change is not None and report_outcome(self._session, before):
                 problems.append("an operation failed or a node was fenced: run 'crm status' for details")
         except Failure as error:
             problems.append(error.text)
-        details = (*_sentences(self.report.down), *problems)
+        details = (*_sentences(self._report.down), *problems)
         if not details:
             return
         if change is None:
@@ -252,7 +252,7 @@ class _ApplyRun:
         if not self._given.has("rollback"):
             raise CommandError(text, details)
         unrelated = {each.resource for each in down_resources(Document.of(before.data))} - set(touched_names(change))
-        if not problems and all(each.resource in unrelated for each in self.report.down):
+        if not problems and all(each.resource in unrelated for each in self._report.down):
             raise CommandError(
                 f"{text}. The change was not rolled back, because those services were already down before it "
                 "was applied",
@@ -278,7 +278,7 @@ class _ApplyRun:
             ) from None
         except Failure as error:
             raise CommandError(f"the rollback failed: {error.text}", error.details) from None
-        self.report.rolled_back = True
+        self._report.rolled_back = True
         try:
             clean_up_new_start_failures(self._backend, change.base)
             remaining = _sentences(await_services(self._backend, self._progress, self._limit_s))

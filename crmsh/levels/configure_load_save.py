@@ -9,6 +9,7 @@ from urllib.request import urlopen
 
 from cib.tree.xml import clone
 from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Text
 from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
 from ipc.size_limits import DOCUMENT_VARIABLE, limits_here
@@ -115,7 +116,7 @@ def save(session: ShellSession, arguments: list[str]) -> None:
     ordered = as_loaded(in_document_order(session.copy, chosen))
     text = xml_of(session.copy, chosen) if as_xml else shown(session.copy, ordered, obscure=())
     if name == "-":
-        session.out(text)
+        session.report(Text(text), text)
         return
     write_atomically(name, text.encode(), 0o600)
 

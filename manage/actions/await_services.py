@@ -27,10 +27,9 @@ class DownResource(Struct, frozen=True):
 
 
 def down_resources(document: Document) -> list[DownResource]:
-    """Return the managed resources that are down, except those that are stopped on purpose."""
+    """Return the resources that are down, except those that are stopped on purpose."""
     status = read_status_with_services(document)
     active = {each.id for top in status.resources for each in top.primitives() if each.nodes and not each.failed}
-    unmanaged = {each.id for top in status.resources for each in top.primitives() if not (each.managed or each.failed)}
     pending = {
         part.name: service.state != "down" or part.name in active
         for service in status.services
@@ -42,7 +41,7 @@ def down_resources(document: Document) -> list[DownResource]:
     for top in status.resources:
         if top.id not in in_services and not (top.orphaned or top.internal or top.not_run):
             pending |= {each.id: False for each in top.primitives() if each.id not in active and not each.disabled}
-    names = [name for name in pending if name not in unmanaged]
+    names = list(pending)
     reasons = inactive_reasons_of(document, names)
     found = []
     for name in names:

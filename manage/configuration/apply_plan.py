@@ -6,7 +6,6 @@ from msgspec import Struct
 
 from cib.configuration import voteless_nodes
 from cib.tree.xml import Element, children, clone, ids_in, remove_element
-from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.declared_file import DeclaredFile
 from manage.configuration.merge_documents import Key, Objects, put_object, top_objects
 from manage.configuration.object_comparison import are_equivalent, significant_ids
@@ -106,7 +105,7 @@ def _match_nodes(file: DeclaredFile, wanted: WorkingCopy, current: Element) -> N
         elif node.get("type") == "remote" or name in voteless_nodes(document):
             document.update_attributes(node, {"id": name, "type": "remote"})
         else:
-            advice = did_you_mean(name, names) or ". Add it with 'crm cluster add', or remove it from the file"
-            raise file.error(name, f"node {name} is not in the cluster{advice}")
+            advice = "Add it with 'crm cluster add', or remove it from the file"
+            raise file.error(name, f"node {name} is not in the cluster ({', '.join(names) or 'no nodes'}). {advice}")
     for node in unmatched:
         document.add(section, "node", {name: value for name, value in node.items() if name in ("id", "uname", "type")})

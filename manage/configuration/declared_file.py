@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from cib.tree.xml import Element, add_element, children, clone, descendants, ids_in, shell_of, tag_of
+from cib.tree.xml import Element, add_element, children, clone, descendants, shell_of, tag_of
 from ipc import exit_codes
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, text_of
@@ -13,8 +13,8 @@ from manage.configuration.from_json import configuration_from_json, is_json, lin
 from manage.configuration.load_files import LoadedObject, configuration_of, parse_text
 from manage.configuration.load_objects import define_objects
 from manage.configuration.masked_secrets import unmask_all
-from manage.configuration.object_comparison import significant_ids
 from manage.configuration.sections import REQUIRED_SECTIONS, SECTION_ORDER, configuration_in, object_id, objects_of
+from manage.configuration.value_owners import PROCEDURE_SETS
 from manage.configuration.working_copy import WorkingCopy, name_of
 from manage.language.parsed_objects import Node
 from manage.language.secret_values import MASK
@@ -73,7 +73,7 @@ class DeclaredFile:
         configuration = add_element(empty, "configuration")
         sections = {name: add_element(configuration, name) for name in REQUIRED_SECTIONS}
         former = {object_id(each): each for each in objects_of(current) if each.tag != "node"}
-        significant, listed = significant_ids(current), {each.name for each in things if isinstance(each, Node)}
+        listed = {each.name for each in things if isinstance(each, Node)}
         for node in current.iterfind("nodes/node"):
             if (name := object_id(node)) not in listed:
                 # A fencing topology without targets applies to every node.
@@ -81,7 +81,9 @@ class DeclaredFile:
             elif name not in former:
                 # A drill deletes its attribute set, so the file's attributes must not inherit that set's ID.
                 former[name] = shell_of(node)
-                former[name].extend(clone(each) for each in children(node) if ids_in(each) & significant)
+                former[name].extend(
+                    clone(each) for each in children(node) if not each.get("id", "").startswith(PROCEDURE_SETS)
+                )
         declared = WorkingCopy(empty)
         try:
             define_objects(declared, things, [each.remarks for each in self._entries], former)

@@ -68,7 +68,9 @@ def _element(tag: str, fields: object) -> Element:
         raise ValueError(f"an entry of '{tag}' is not a JSON object")
     element = new_element(tag)
     # The order of keys has no meaning in JSON, so it must not affect the precedence of attribute sets.
-    for key in sorted(fields, key=lambda key: (key not in _LEADING, key not in _SET_TAGS, key != "id", key)):
+    for key in sorted(
+        fields, key=lambda key: (key not in _LEADING, key not in _SET_TAGS, key not in ("id", "params"), key)
+    ):
         value = fields[key]
         if isinstance(value, dict) and (key in _SET_TAGS or (key == "values" and tag in _WITH_VALUES)):
             holder = element if key == "values" else add_element(element, _SET_TAGS[key])

@@ -14,6 +14,7 @@ from manage.language.keywords import is_object_word
 from manage.language.line_continuation import line_at, logical_lines
 from manage.language.parse import parse_line
 from manage.language.parsed_objects import ConfigurationObject
+from manage.language.secret_values import masked_text
 
 
 def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:
@@ -80,7 +81,8 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
         except LanguageError as error:
             place = line_at(text, number, error.start)
             hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
-            problems += [f"{source}:{place}: {error}{hint}", *error.pointer()]
+            pointer = error.pointer() if masked_text(line) == line else ()  # The output may go to a deployment log.
+            problems += [f"{source}:{place}: {error}{hint}", *pointer]
         remarks = []
     if problems:
         sentence = f"{source} has syntax errors; nothing was loaded"

@@ -114,6 +114,8 @@ class UndeclaredValues:
             return []
         kind, name = value.holder
         found = [value.holder] if value.holder in self._holders or not name else []
+        if value.owner is Owner.SECRET and self._nesting.members(name) and not self._old_nesting.members(name):
+            found = []  # The name now belongs to a group or clone, whose members have no such secret file.
         if kind == "resource" and value.is_neutral:
             # An earlier `resource start` of a member must not defeat the file's value for its group.
             return [] if self._is_contradicted(self._nesting.containers(name), value) else found

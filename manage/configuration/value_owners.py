@@ -12,7 +12,7 @@ from msgspec import Struct
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, parent_of, tag_of
-from cib.values.attribute_names import DRILL, LEFT_RUNNING, PROMOTION_SCORE
+from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, PROMOTION_SCORE
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import is_false, is_true
 from ipc.access.secret_files import MARK
@@ -41,6 +41,8 @@ PROPERTIES: Holder = ("crm_config", "")
 
 _PROCEDURES = (DRILL, "rolling-restart")
 """The marks of procedures that put a node in standby and end the standby themselves."""
+PROCEDURE_SETS = ("drill-", "rolling-")
+"""The ID prefixes of the attribute sets that these procedures create and delete."""
 _CLUSTER_ATTRIBUTES = (*_PROCEDURES, LEFT_RUNNING, OTHER_MANAGER, "certificate", "pacekeeper-adopts")
 _AGENT_STATE = re.compile(
     rf"({PROMOTION_SCORE}|rmq-node-attr-|db2hadr_|azure-events|hostName_|hana_\w\w\w_|lpa_\w\w\w_).*"
@@ -125,7 +127,7 @@ def _owner(holder: Element, set_tag: str, name: str, value: str) -> Owner | None
     if holder.tag in ("crm_config", "node"):
         if set_tag != "utilization" and (name in _CLUSTER_ATTRIBUTES or _AGENT_STATE.fullmatch(name)):
             return Owner.CLUSTER
-        return _node_attribute_owner(holder, name) if holder.tag == "node" else _property_owner(name)
+        return _node_attribute_owner(holder, name, value) if holder.tag == "node" else _property_owner(name)
     if set_tag == "meta_attributes":
         return Owner.OPERATOR if name in _OPERATOR_META else None
     if set_tag == "utilization":
@@ -133,8 +135,11 @@ def _owner(holder: Element, set_tag: str, name: str, value: str) -> Owner | None
     return Owner.SECRET if value == MARK else None
 
 
-def _node_attribute_owner(node: Element, name: str) -> Owner:
-    if name == "standby" and any(pair.get("name") in _PROCEDURES for pair in node.iter("nvpair")):
+def _node_attribute_owner(node: Element, name: str, value: str) -> Owner:
+    # The mark of a rolling restart is on its coordinator, which need not be the node in standby.
+    if (name, value) == ("standby", DRILL_STANDBY) and any(
+        pair.get("name") in _PROCEDURES for pair in node.iterfind("../node/*/nvpair")
+    ):
         return Owner.CLUSTER
     return Owner.OPERATOR if name in ("standby", "maintenance") else Owner.UNKNOWN
 

@@ -71,6 +71,7 @@ ARGUMENTS = {
     "explain": "{ID}",
     "refresh": "",
     "load": "{update|push|replace} objects.crm",
+    "apply": "{|--discard-operator-state} objects.crm",
     "import": "n1=keepalived.conf",
     "save": "saved.crm",
     "schema": "{pacemaker-3.7|pacemaker-1.0|unknown}",

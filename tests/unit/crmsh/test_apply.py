@@ -173,6 +173,11 @@ def test_a_drill_keeps_its_attribute_set_to_itself(site: Site) -> None:
     assert '"off"' not in after
 
 
+def test_a_rolling_restart_keeps_the_standby_of_another_node(site: Site) -> None:
+    site.crm("node attribute n1 set rolling-restart x", "node attribute n2 set standby yes")
+    site.matches(SITE + "node n2 attributes standby=off\n", "--discard-operator-state")
+
+
 def test_a_remote_node_gets_no_vote(site: Site) -> None:
     site.changes(SITE + "primitive far ocf:pacemaker:remote\nnode far attributes rack=b\n")
     assert "node far:remote" in site.show()
@@ -248,6 +253,13 @@ def test_check_predicts_restarts_outages_and_lost_redundancy(site: Site) -> None
         "primitive x Dummy meta target-role=Stopped\norder o Mandatory: x db",
         "primitive x Dummy meta target-role=Stopped\nprimitive y Dummy\ngroup g x y",
         "rsc_ticket t berlin: db",
+        "property maintenance-mode=true",
+        "property stop-all-resources=true",
+        "rsc_defaults is-managed=false",
+        "primitive x Dummy meta maintenance=true",
+        "primitive x Stateful\nclone m x meta promotable=true target-role=Unpromoted\ncolocation c inf: db m:Promoted",
+        "primitive x Dummy\nclone xs x\nnode n1 attributes standby=on\nnode n2 attributes standby=on",
+        "bundle b podman image=i meta target-role=Stopped\norder o Mandatory: b db",
         "node n1 attributes standby=on\nlocation l db -inf: n2",
     ],
 )
@@ -255,6 +267,30 @@ def test_an_intended_stop_is_no_outage(site: Site, line: str) -> None:
     ran = site.apply(f"{SITE}{line}\n", "--check")
     assert not ran.failed
     assert "be down" not in ran.err
+
+
+@pytest.mark.parametrize(
+    ("line", "resource"),
+    [
+        ("property stonith-enabled=true", "db"),
+        ("primitive x stonith:fence_none\nlocation l x rule -inf: defined #uname", "x"),
+        ("bundle x podman image=i\nlocation l x rule -inf: defined #uname", "x"),
+        ("primitive x Dummy\nclone xs x\nlocation l xs rule -inf: defined #uname", "x"),
+    ],
+)
+def test_a_resource_that_cannot_start_is_an_outage(site: Site, line: str, resource: str) -> None:
+    assert f"{resource} would be down" in site.apply(f"{SITE}{line}\n", "--check", force=True).err
+
+
+def test_a_running_bundle_is_not_removed(site: Site) -> None:
+    site.changes(SITE + "bundle box podman image=i\n")
+    site.start()
+    assert "box is running" in site.rejects(SITE)
+    assert "will stop box-podman-0" in site.apply(SITE, "--check --stop-removed").out
+
+
+def test_a_syntax_error_shows_no_password(site: Site) -> None:
+    assert "hush" not in site.rejects(SITE + "primitive x Dummy params passwd=hush op\n")
 
 
 class Raced(FileBackend):

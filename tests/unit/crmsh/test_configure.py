@@ -215,7 +215,8 @@ def test_xml_for_selected_objects_leaves_other_objects_unchanged(
             "primitive db Dummy", "primitive db Stateful"
         )
     ran = run(cib, f"configure load xml replace {file}", force=True)
-    assert run(cib, "configure show").out == "node alpha\nnode beta\nprimitive db Stateful\n", ran.err
+    kept = "property cib-bootstrap-options: \\\n\tcluster-infrastructure=corosync \\\n\tdc-version=1.0\n"
+    assert run(cib, "configure show").out == "node alpha\nnode beta\nprimitive db Stateful\n" + kept, ran.err
 
 
 def test_objects_deleted_from_edited_xml_are_removed(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
