@@ -38,10 +38,12 @@ def test_all_names_are_used():
     vulture = Vulture()
     vulture.scavenge([str(ROOT / name) for name in (*SOURCE, "tests", "packages")])
     known = named_in_texts() | FOR_LIBRARIES | FOR_OTHERS
+    json_keys = set((ROOT / "tests/unit/crmsh/json_keys.txt").read_text().split())  # read by users' programs
     unused = [
         f"{path}:{each.first_lineno}: {each.name}"
         for each in vulture.get_unused_code()
         if (path := Path(each.filename).relative_to(ROOT)).parts[0] != "tests"
+        and not (each.typ == "variable" and each.name in json_keys)
         and known.isdisjoint((each.name, each.name.removeprefix("_")))
     ]
     assert not unused, "\n".join(unused)
