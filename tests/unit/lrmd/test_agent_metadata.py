@@ -31,12 +31,14 @@ PARAMETERS = (
 
 def test_ocf_1_1_agent_reloads_parameters_marked_reloadable() -> None:
     told = describe(metadata("1.1", PARAMETERS, "start", "reload", "reload-agent"))
-    assert told == ParsedMetadata(AgentTraits(("user", "passwd", "mode", "config"), ("passwd",)), "reload-agent")
+    assert told == ParsedMetadata(
+        AgentTraits(("user", "passwd", "mode", "config"), ("passwd",)), "reload-agent", reloads_service=True
+    )
 
 
 def test_ocf_1_0_agent_reloads_all_non_unique_parameters() -> None:
     told = describe(metadata("1.0", PARAMETERS, "start", "reload"))
-    assert told == ParsedMetadata(AgentTraits(("config",), ("passwd",)), "reload")
+    assert told == ParsedMetadata(AgentTraits(("config",), ("passwd",)), "reload", reloads_service=True)
 
 
 @pytest.mark.parametrize(("version", "actions"), [("1.0", ("start",)), ("1.1", ("start", "reload"))])
