@@ -43,7 +43,7 @@ def test_all_names_are_used():
         f"{path}:{each.first_lineno}: {each.name}"
         for each in vulture.get_unused_code()
         if (path := Path(each.filename).relative_to(ROOT)).parts[0] != "tests"
-        and not (each.typ == "variable" and each.name in json_keys)
+        and not (each.typ in ("variable", "attribute") and each.name in json_keys)
         and known.isdisjoint((each.name, each.name.removeprefix("_")))
     ]
     assert not unused, "\n".join(unused)
