@@ -239,7 +239,10 @@ def resources(document: Document) -> tuple[ConfiguredResource, ...]:
 
 
 def primitives_within(document: Document, name: str) -> set[str]:
-    """Return the ids of all primitives in a group, clone or bundle. Any other name gives an empty set."""
+    """Return the ids of all primitives in the group, clone or bundle `name`.
+
+    Return an empty set if there is no such group, clone or bundle.
+    """
     section = document.section("resources")
     holders = section.iterdescendants("group", "clone", "master", "bundle") if section is not None else ()
     return {
@@ -302,7 +305,7 @@ _MAY_BE_REMOTE = finder(
 
 
 def remote_nodes(document: Document) -> dict[str, ConfiguredRemote]:
-    """Return the remote and guest nodes by name, without those of bundles."""
+    """Return the remote and guest nodes by name. The guest nodes that bundles create are excluded."""
     section = document.section("resources")
     found = {}
     for element in _MAY_BE_REMOTE(section) if section is not None else ():

@@ -42,10 +42,10 @@ class Document(Tree):
         return serialise(self.root)
 
     def to_compact_disk_bytes(self, configuration: bytes | None = None) -> bytes:
-        """Return the content of `to_disk_bytes` on one line, which is twice as fast. `pretty_printed` indents the
-        result.
+        """Return the content of cib.xml on one line. This is twice as fast as `to_disk_bytes`.
 
-        Pass the serialised `configuration` element if it is already available.
+        Use `pretty_printed` to indent the result later. To save work, pass the serialised `configuration` element if it
+        is already available.
         """
         if configuration is None:
             element = self.root.find("configuration")
@@ -83,7 +83,7 @@ class Document(Tree):
         return outlined(self.root)
 
     def copy(self) -> Document:
-        """Return an independent copy, with an empty journal."""
+        """Return an independent copy of the CIB, with an empty undo journal."""
         return Document(copy.deepcopy(self.root))
 
     def digest(self) -> str:
@@ -142,9 +142,9 @@ def pretty_printed(data: bytes) -> bytes:
 
 
 def enclose(shell: bytes, children: list[bytes]) -> bytes:
-    """Insert serialised children into `shell`, the text of an empty element.
+    """Return the XML text of the empty element `shell` with the serialised `children` inserted.
 
-    This works on text because lxml traverses a whole subtree when it is moved.
+    Joining text is faster than moving elements, because lxml traverses every subtree that it moves.
     """
     if not children:
         return shell

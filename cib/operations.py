@@ -62,11 +62,11 @@ def apply_requests(
     keep_status: bool = False,
     subject: Subject | None = None,
 ) -> Applied:
-    """Apply all requests to the document and commit them. If any raises `CibError`, nothing is changed.
+    """Apply all requests to the CIB and commit them. If any request raises `CibError`, nothing is changed.
 
-    The ACLs of `subject` are enforced, if given. `validator` runs if anything other than the status changed. With
-    `keep_status`, replacing the whole document preserves the current status, because the status in the input may be
-    stale.
+    If `subject` is given, that user's ACLs are enforced. `validator` checks the result unless only the status section
+    changed. With `keep_status`, a request that replaces the whole CIB leaves the status section unchanged, because the
+    status in the request may be stale.
     """
     source = document.version
     mark = document.mark()
@@ -223,10 +223,10 @@ def _section_of(document: Document, entry: JournalEntry) -> str:
 
 
 def _changes_persistent_attributes(document: Document, entries: Sequence[JournalEntry]) -> bool:
-    """Return whether configuration attributes of `cib`, such as `validate-with` or `remote-tls-port`, changed.
+    """Return whether a setting on the `cib` element, such as `validate-with` or `remote-tls-port`, has changed.
 
-    Pacemaker treats these changes as status updates, which are not written to disk, so a restart can lose them. The
-    version attributes are handled separately.
+    Such a change must be written to disk. Pacemaker treats it as a status update instead, and can lose it on a restart.
+    Changes to the version attributes do not count here.
     """
     root = document.root
     of_root = (entry.before for entry in entries if isinstance(entry, AttributesChanged) and entry.element is root)

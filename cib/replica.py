@@ -102,10 +102,11 @@ class _BackgroundLoad(msgspec.Struct, frozen=True):
 
 
 class Replica:
-    """One node's copy of the CIB, and its side of the replication protocol.
+    """One node's copy of the CIB, and that node's side of the replication protocol.
 
-    Only the DC or an `Adopt` event can change the document. While one DC is in office, the CIB version only increases.
-    No version is reported as stored before it is on disk.
+    The copy changes only through the DC's updates, or when an `Adopt` event replaces it with another node's CIB. The
+    CIB version never decreases while the DC stays the same. The replica reports a version as stored only after writing
+    it to disk.
     """
 
     def __init__(
@@ -117,7 +118,10 @@ class Replica:
         *,
         kept: bool = True,
     ) -> None:
-        """Create a replica. `kept` means that the document and its history `point` are already on this node's disk."""
+        """Create this node's CIB replica from `document` and its version history, `point`.
+
+        Set `kept` if both are already on this node's disk.
+        """
         self._settings = settings
         parts = ConfigurationParts(document)
         # Fill the caches now, so that a large configuration does not delay the first event.
@@ -202,7 +206,10 @@ class Replica:
         return self._routed(effects, now)
 
     def _routed(self, effects: list[Effect], now: Milliseconds) -> list[Effect]:
-        """Deliver messages addressed to this node directly, so that the DC's own writes follow the normal path."""
+        """Handle the outgoing messages in `effects` that this node has addressed to itself, without using the network.
+
+        The DC can thus process its own CIB writes in the same way as those of other nodes.
+        """
         routed: list[Effect] = []
         for effect in effects:
             if isinstance(effect, SendTo) and effect.members == (self._settings.node,):
@@ -250,9 +257,10 @@ class Replica:
         return effects
 
     def _follow(self, now: Milliseconds) -> list[Effect]:
-        """Start replicating from a new DC.
+        """Start replicating the CIB from a new DC.
 
-        Also process the messages that arrived from that node before the local controller announced it as the DC.
+        Messages from the new DC can arrive before this node learns of its election, so also process those early
+        messages now.
         """
         early, self._early = self._early, []
         effects: list[Effect] = [SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
@@ -318,7 +326,10 @@ class Replica:
         return self._become_synchronised(message.point, now)
 
     def _become_synchronised(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
-        """Mark the replica as synchronised, report its disk state to the DC, and forward the pending writes."""
+        """Mark this node's CIB as synchronised with the DC's.
+
+        Report to the DC which version is on this node's disk, and forward the waiting client writes to the DC.
+        """
         self._holding.point = point
         self._in_step = self._has_passed_on = True
         self._outbox.advance_incarnation(self._holding.last_write_of(self._settings.node))
@@ -340,7 +351,11 @@ class Replica:
         return self._follow_update(message, None, now)
 
     def _follow_update(self, message: Update, applied: ConfigurationParts | None, now: Milliseconds) -> list[Effect]:
-        """Apply the DC's patch, or install `applied`, a copy that was patched in the background."""
+        """Update this node's CIB with a patch from the DC.
+
+        If the patch was already applied to a copy of the CIB in the background, `applied` is that copy, and it is used
+        instead of patching again.
+        """
         try:
             self._holding.apply_update(message, self._role.members, applied)
         except (PatchError, OldDataError) as error:
@@ -351,9 +366,10 @@ class Replica:
         return [*effects, Changed(message.patch, self._holding.version)]
 
     def _handle_mismatch(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
-        """Handle a patch that does not apply: save the document as a conflicting copy and request a snapshot.
+        """Recover when a patch from the DC does not apply. Save the local CIB for the administrator to review, and
+        request the full CIB from the DC.
 
-        This should never happen, because documents with the same version must be identical.
+        This should never happen, because CIBs with the same version must be identical.
         """
         self._in_step = False
         effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not apply: {error.text}"))

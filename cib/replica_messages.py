@@ -28,7 +28,10 @@ class Outcome(msgspec.Struct, frozen=True):
 
 
 class Forward(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: apply this write exactly once. It is resent to each new DC until `Decided` arrives."""
+    """A message in which a member asks the DC to apply a CIB write exactly once.
+
+    The member resends it to each new DC until it receives the result in a `Decided` message.
+    """
 
     id: WriteId
     floor: int
@@ -50,7 +53,10 @@ class Decided(msgspec.Struct, frozen=True, tag=True):
 
 
 class Settled(msgspec.Struct, frozen=True):
-    """The record of an applied write. It is replicated with the patch, so that a later DC does not apply it again."""
+    """A record that a client's CIB write was applied.
+
+    The record is replicated to all nodes with the patch, so that a later DC does not apply the same write again.
+    """
 
     id: WriteId
     floor: int
@@ -61,9 +67,9 @@ class Settled(msgspec.Struct, frozen=True):
 
 
 class Announce(msgspec.Struct, frozen=True, tag=True):
-    """DC to members at the start of its term: the digest and history of the authoritative document.
+    """A message in which a new DC sends the digest and version history of its CIB to the members.
 
-    A member whose document differs requests a snapshot with `Need`.
+    A member whose CIB differs replies with a `Need` message to request a full copy.
     """
 
     stamp: Stamp
@@ -73,7 +79,10 @@ class Announce(msgspec.Struct, frozen=True, tag=True):
 
 
 class Update(msgspec.Struct, frozen=True, tag=True):
-    """DC to members: the next patch, and the writes that it contains."""
+    """A message from the DC to the members with the next CIB patch.
+
+    It also identifies the client writes that produced the patch.
+    """
 
     stamp: Stamp
     patch: Patch
@@ -93,7 +102,9 @@ class Need(msgspec.Struct, frozen=True, tag=True):
 
 
 class Snapshot(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: the whole document, its history, and the writes that it contains."""
+    """A message from the DC to a member with the full CIB, its version history, and the records of the client writes
+    that were already applied.
+    """
 
     stamp: Stamp
     document: bytes

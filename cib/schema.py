@@ -82,9 +82,9 @@ def conforms(root: Element, version: str) -> bool:
 
 
 def has_former_options(root: Element) -> bool:
-    """Return whether a valid document has options that were renamed or moved in pacemaker-3.0.
+    """Return whether a valid CIB uses options that were renamed or moved in the pacemaker-3.0 schema.
 
-    An older document that also conforms to schema 3.0 has none.
+    The result is False if the CIB declares an older schema but also validates against 3.0.
     """
     return is_legacy_schema(root.get("validate-with", "")) and not conforms(_without_status(root), "pacemaker-3.0")
 
@@ -118,10 +118,10 @@ def _nests_deeply(root: Element) -> bool:
 
 
 def _without_status(root: Element) -> Element:
-    """Return the document without its status section, leaving the original unchanged.
+    """Return the CIB without its status section, for faster validation. The original is left unchanged.
 
-    The status is unconstrained, and traversing it costs more than validating the configuration. lxml would also
-    traverse it to detach it, so the other sections are copied instead.
+    The schema allows any content in the status section, yet traversing it takes longer than validating the
+    configuration. Detaching the section would also make lxml traverse it, so the other sections are copied instead.
     """
     status = root[-1] if len(root) else None
     if status is None or status.tag != "status" or status.attrib:

@@ -140,9 +140,9 @@ def failed(record: OperationRecord) -> bool:
 def is_recorded_failure(entry_id: str, operation: str, interval_ms: int, rc: int, status: int) -> bool:
     """Return whether an operation history entry is a failure that a resource cleanup removes.
 
-    A `_last_failure_0` entry is one, unless it only records a probe that unexpectedly found a healthy resource. A
-    failed `_last_0` entry is one too, because it can still block the resource after the `_last_failure_0` entry has
-    expired.
+    A `_last_failure_0` entry counts as a failure, unless it only records a probe that unexpectedly found a healthy
+    resource. A `_last_0` entry with a failed result also counts, because it can still block the resource after the
+    `_last_failure_0` entry has expired.
     """
     if entry_id.endswith("_last_failure_0"):
         is_probe = operation == "monitor" and not interval_ms
@@ -223,7 +223,8 @@ def replace_history(
 def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | None) -> Request:
     """Return a request that records when a resource's shutdown lock began, or clears the lock if `since` is None.
 
-    A modify request cannot remove an attribute, so clearing writes an empty value. Every version reads that as no lock.
+    A CIB modify request cannot remove an attribute, so the lock is cleared by writing an empty value. All releases
+    treat an empty value as "not locked".
     """
     return _set_on_history(node_id, resource, "shutdown-lock", "" if since is None else str(since))
 

@@ -61,7 +61,7 @@ _KEPT = re.compile(r"kept-(\d+)\.json$")
 
 
 class KeptCib(msgspec.Struct, frozen=True):
-    """Metadata of a CIB that was saved as a conflicting copy."""
+    """Metadata of a CIB that conflicted with the cluster's CIB and was saved for the administrator to review."""
 
     name: str
     """File name in the store's directory."""
@@ -157,9 +157,10 @@ class Store:
         return notes
 
     def _replay_journal(self, entry: JournalEntry, behind: UnstoredVersion) -> bool:
-        """Write a journal entry to the store's files, and return whether that succeeded.
+        """Recover the CIB version in a journal entry by writing it to the CIB directory, and return whether that
+        succeeded.
 
-        An edited cib.xml is left in place for `_store_startup_document` to handle.
+        A cib.xml that was edited by hand is not overwritten, because `_store_startup_document` handles it later.
         """
         self._current, self._contained = behind.base, behind.number
         try:
@@ -176,10 +177,10 @@ class Store:
         return True
 
     def _store_startup_document(self, decision: Start) -> None:
-        """Write the CIB chosen at startup to disk if it differs, and remember the state of the files.
+        """Write the CIB chosen at startup to disk, unless it is already there, and remember the state of the files.
 
-        Here cib.xml is written before cib.history. After a crash between the two writes, the next start finds either a
-        manual edit, which it accepts again, or the last good version.
+        cib.xml is written before cib.history, so that a crash between the two writes is harmless. At the next start,
+        cib.xml then holds either the last good version or a manual edit, which is accepted again.
         """
         try:
             identity = self._files.identity(DOCUMENT)  # The file could be edited during the syncs below.
@@ -218,10 +219,10 @@ class Store:
         self.notes.append(Note(level, event, text, {"file": self._source, **fields}))
 
     def perform(self, effect: StoreEffect, *, journal: bool = False) -> StoreEvent | None:
-        """Perform a disk write that the CIB replica requested.
+        """Write a CIB version to disk, as requested by the CIB replica. Return `PersistFailed` on a disk error.
 
-        A disk error is returned as `PersistFailed`. With `journal`, a small document is written only to the journal,
-        with one sync. The caller must then call `catch_up` soon.
+        If `journal` is true, a small CIB is only appended to the journal file, which needs just one sync. The caller
+        must then call `catch_up` soon to update cib.xml.
         """
         try:
             try:
@@ -248,7 +249,10 @@ class Store:
         return None
 
     def divergences(self) -> tuple[KeptCib, ...]:
-        """Return the saved conflicting copies, newest first. Raise `CibError` on a disk error."""
+        """List the CIBs that were saved because they conflicted with the cluster's CIB, newest first.
+
+        Raise `CibError` on a disk error.
+        """
         found: list[KeptCib] = []
         for data in self._descriptions():
             try:
@@ -264,7 +268,10 @@ class Store:
             raise CibError(f"cannot read the conflicting copies of the CIB: {reason_of(error)}") from error
 
     def read_kept(self, name: str) -> bytes | None:
-        """Return the content of a conflicting copy, given its name from `divergences`."""
+        """Return the content of a CIB that was saved because it conflicted with the cluster's CIB.
+
+        `divergences` lists the available names.
+        """
         return self._files.read(name) if re.fullmatch(r"kept-\d+\.xml", name) else None
 
     # writing
@@ -332,7 +339,10 @@ class Store:
             self._drop_journal()
 
     def _drop_journal(self) -> None:
-        """Delete the journal, because its obsolete entries may contain values that are now secrets."""
+        """Delete the CIB journal file.
+
+        Its old entries may contain the plain text of parameters that have since been made secret.
+        """
         with suppress(OSError):
             self._journal.drop()
 
@@ -411,9 +421,10 @@ def reason_of(error: OSError) -> str:
 
 
 def _prepared(files: Files) -> str:
-    """Create the CIB directory. Return an error message if it is missing and cannot be created.
+    """Create the CIB directory if it is missing. Return an error message if it cannot be created.
 
-    Raise `OSError` if it exists but is unusable, because it may contain the cluster's newest configuration.
+    Raise `OSError` if the directory exists but is unusable. That case is fatal because the directory may contain the
+    cluster's newest configuration.
     """
     try:
         files.prepare()

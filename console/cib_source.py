@@ -121,10 +121,16 @@ class ClusterOrigin(Protocol):
 
     @property
     def backend(self) -> Backend | None:
-        """Return the CIB backend that all console users share for changes, or None if this source has none."""
+        """Return the backend through which the console writes to this CIB source on behalf of all users.
+
+        Return None if there is no such shared backend.
+        """
 
     def read(self, known: LoadedCib | None) -> LoadedCib:
-        """Return the current CIB, or `known` itself if nothing has changed. Raises Failure."""
+        """Return the current CIB.
+
+        `known` is the result of the previous call, and is returned again if nothing has changed. Raises Failure.
+        """
 
 
 class FileOrigin:

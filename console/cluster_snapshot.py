@@ -61,7 +61,9 @@ class ConfigurationCache:
         self.document, self._version = document, document.version.configuration
 
     def is_valid_for(self, document: Document) -> bool:
-        """Return whether the cache is still valid for a CIB that is updated in place."""
+        """Return whether the cache was built from this same CIB object, and the configuration version has not changed
+        since.
+        """
         return document is self.document and document.version.configuration == self._version
 
     @cached_property
@@ -147,7 +149,10 @@ class Snapshot:
 
     @property
     def listing(self) -> ClusterStatus:
-        """Return the cheapest form of the status that is sufficient for the resource list."""
+        """Return the cluster status for the console's resource list.
+
+        To save time, it has only as much detail as that list needs.
+        """
         locations = [each for each in self._state.constraints if isinstance(each, LocationDefinition)]
         # In other cases, location constraints determine a clone's possible nodes, which needs the full status.
         is_open = self.brief_status.summary.symmetric and not any(
@@ -156,7 +161,10 @@ class Snapshot:
         return vars(self).get("status") or (self.brief_status if is_open else self.status)
 
     def _completed(self, status: ClusterStatus) -> ClusterStatus:
-        """Add live information from the controller to a status built from the CIB, and mark what ACLs hide."""
+        """Return the cluster status extended with live information from the controller that is not in the CIB.
+
+        Also mark the parts that ACLs hide from the user.
+        """
         if self.reading.live is not None:
             self.reading.live.merge_into(status)
         if self.reading.part is not None:
@@ -213,9 +221,10 @@ class Snapshot:
 
     @cached_property
     def supposed_steps(self) -> list[PlannedStep]:
-        """Return the actions that the scheduler would plan if the visible CIB were the whole CIB.
+        """Return the actions that the scheduler plans from the part of the CIB that the user may read.
 
-        If ACLs hide parts of it, only the difference between two such results is meaningful.
+        If ACLs hide part of the CIB, these are not the cluster's real actions. They are then useful only for comparing
+        the plans before and after a change.
         """
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
@@ -266,10 +275,10 @@ class SnapshotCache:
     def __init__(
         self, origin: ClusterOrigin, outline: Callable[[LoadedCib | None], LoadedCib | None] = lambda _: None
     ) -> None:
-        """Create a snapshot cache for the CIB source `origin`.
+        """Create a cache of cluster snapshots read from the CIB source `origin`.
 
-        `outline` is a function that returns a cluster summary that is cheaper than the full CIB, or None if the full
-        CIB should be used.
+        The callback `outline` avoids loading the full CIB of a large cluster. It returns a short summary of the
+        cluster, or None if the full CIB should be loaded.
         """
         self._origin, self._outline = origin, outline
         self._snapshot: Snapshot | None = None

@@ -97,7 +97,7 @@ class Connector(Protocol):
 
 
 class ClusterFeed:
-    """A `ClusterOrigin` that tracks a live cluster while `run` is active."""
+    """Provides the console with the CIB and state of a running cluster. The `run` coroutine keeps them up to date."""
 
     backend = None
     """There is no shared backend, because each action uses its own connection with the requester's permissions."""
@@ -169,7 +169,10 @@ class ClusterFeed:
         return answer if isinstance(answer, FencingChecked) else None
 
     async def last_drill(self, node: str) -> Drilled | None:
-        """Return the result of the last nightly drill known to a member."""
+        """Ask a node for the result of the last nightly drill (an automated failure test).
+
+        Return None if the result is unavailable.
+        """
         answer = await self._call(lambda number: ReadIncidents(number, node, LAST_DRILL))
         return decode_drill_reply(answer.out) if isinstance(answer, Output) else None
 
@@ -192,7 +195,11 @@ class ClusterFeed:
             del self._awaited[number]
 
     async def begin(self) -> None:
-        """Wait, for a limited time, until there is data or an error to display."""
+        """Wait until the cluster's state has been received for the first time, or there is a connection error to
+        display.
+
+        Return anyway after a timeout.
+        """
         # Use short waits, so that CPU starvation of this low-priority process does not use up the timeout.
         for _ in range(BEGIN_TURNS):
             with contextlib.suppress(TimeoutError):
@@ -377,9 +384,10 @@ class ClusterFeed:
         return report.is_pending
 
     async def _ask_outlines(self) -> None:
-        """Poll the controller for a cluster summary until a page needs the full CIB.
+        """Poll the controller for a short cluster summary, until a console page needs the full CIB.
 
-        The first reply shows whether the cluster is large.
+        The first reply also shows whether the cluster is large enough for the summary to be displayed instead of the
+        full status.
         """
         while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
             self._send(AskClusterState(_STATE))
@@ -414,9 +422,10 @@ class ClusterFeed:
             self._changes.notify_all()
 
     def read(self, known: LoadedCib | None) -> LoadedCib:
-        """Return the current CIB and live state, or `known` if it is still current.
+        """Return the current CIB and live cluster state.
 
-        Call this only in the page rendering thread.
+        `known` is the result of the previous call, and is returned again if nothing has changed. Call this only in the
+        page rendering thread.
         """
         number, sent = self.number, self._sent
         self._loop.call_soon_threadsafe(self._looked.set)
@@ -472,7 +481,10 @@ class ClusterFeed:
         self._reading = asyncio.ensure_future(self._engine.run(self._sent.catch_up))
 
     def _refusal(self, text: str, advice: str) -> Failure:
-        """Return the error for a CIB that is not loaded, with the known membership and recent events as details."""
+        """Return the error that the console shows when it could not load the CIB.
+
+        The details list the known cluster members and recent events.
+        """
         told = [advice]
         if (state := self._state) is not None:
             quorum = "with" if state.quorate else "without"

@@ -22,9 +22,10 @@ _CONNECTIONS_MAX = 64
 
 
 def serve(path: Path, name: str, tell: Callable[[str], None]) -> None:
-    """Serve a CIB file or report under the display name `name` until KeyboardInterrupt.
+    """Run the web console for a CIB file or `crm report` archive until KeyboardInterrupt.
 
-    `tell` receives each one-time login URL. Raise Failure at startup if the source is unreadable.
+    `name` is the name to display for the file. The callback `tell` receives each one-time login URL. Raise Failure at
+    startup if the file is unreadable.
     """
     with open_origin(path, name) as origin, socket.create_server((ADDRESS, 0)) as listening:
         watcher = SnapshotCache(origin)

@@ -14,14 +14,17 @@ from ipc.transport.blocking_client import DaemonUnreachable
 
 
 class AsyncClient:
-    """Provides `Client.watch` for asyncio programs."""
+    """A controller client with which asyncio programs can watch the cluster for changes."""
 
     def __init__(self, directories: NodeDirectories | None = None, user: str = "") -> None:
         self._directories = directories or NodeDirectories.from_environment()
         self._user = user
 
     async def watch(self) -> AsyncIterator[WatchEvent]:
-        """Yield changes like `Client.watch`. Raise `NotConnected` if the connection fails or closes."""
+        """Yield cluster changes as the controller reports them.
+
+        This is the asyncio version of `Client.watch`. Raise `NotConnected` if the connection fails or closes.
+        """
         try:
             connection = await unix_sockets.connect(self._directories.crmd_socket)
         except OSError as error:

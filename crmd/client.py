@@ -129,9 +129,10 @@ class Client:
         timeout_s: float = DEFAULT_TIMEOUT_S,
         user: str = "",
     ) -> None:
-        """Connect to a controller by calling `connect`.
+        """Create a client and connect it to a controller. Raise `ClientError` on failure.
 
-        Each later call of `watch` uses `connect` to open its own connection. Raise `ClientError` on failure.
+        `connect` is the function that opens a connection. The client keeps it, because each call of `watch` needs a
+        separate connection.
         """
         self._connect = connect
         self._connection = connect()
@@ -204,10 +205,10 @@ class Client:
         refresh: bool = False,
         limit_ms: int = 0,
     ) -> Done:
-        """Clear failures, or the whole operation history with `refresh`, and probe again. Empty filters match
-        everything.
+        """Clear resource failures and probe the resources again. With `refresh`, clear the whole operation history.
 
-        Operations in flight finish first, and `limit_ms` is the time allowed for that.
+        An empty `resource`, `node` or `operation` matches all. The cleanup first waits up to `limit_ms` for running
+        operations to finish.
         """
         return self._ask(lambda n: CleanupResource(n, resource, node, operation, interval_ms, refresh), Done, limit_ms)
 
@@ -228,8 +229,8 @@ class Client:
     ) -> Done:
         """Set a node attribute, or delete it if `value` is None. `node` defaults to the local node.
 
-        With `dampen_ms`, the change takes effect once the attribute has been stable on all nodes for that long. See
-        `UpdateAttribute` for `private`.
+        With `dampen_ms`, the change takes effect once the attribute has been stable on all nodes for that long. A
+        `private` attribute is replicated but never written to the CIB.
         """
         return self._ask(
             lambda n: UpdateAttribute(n, node, name, value, lifetime, set_name, self._user, dampen_ms, private), Done
@@ -304,7 +305,10 @@ class Client:
                 raise ClientError(exit_codes.TRY_AGAIN, error.text, error.details) from error
 
     def look_around(self, node: str, topic: str = "surroundings", question: bytes = b"") -> Output:
-        """Run a read-only inspection on a member, to find problems that monitors cannot detect. Requires root."""
+        """Run a read-only health inspection on a cluster node, to find problems that resource monitors cannot detect.
+
+        `topic` selects the inspection, and `question` is its input. Requires root.
+        """
         return self._ask(lambda n: LookAround(n, node, topic, question), Output)
 
     def incidents(self, node: str, since_ms: int) -> bytes:
@@ -345,9 +349,9 @@ class Client:
 
 
 def event_of(reply: ClientReply) -> WatchEvent | None:
-    """Return a controller message if it is a change notification for `watch`, or else None.
+    """Return `reply` if it notifies a watching client of a cluster change, or None for any other message.
 
-    Raise `ClientError` if the controller ended the watch.
+    Raise `ClientError` if the controller has ended the subscription.
     """
     if isinstance(reply, Failed):
         raise ClientError(reply.rc, reply.text, reply.details)
@@ -400,7 +404,7 @@ def _send(connection: FramedSocket, request: ClientRequest) -> None:
 
 
 def _closing_error(connection: FramedSocket) -> Failed | None:
-    """Return the error that the controller sent before closing the connection, if any."""
+    """Return the error that the controller sent before closing the connection, or None if it sent no error."""
     connection.set_timeout(CLOSING_ERROR_S)
     try:
         reply = decode_reply(connection.receive())

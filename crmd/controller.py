@@ -132,8 +132,8 @@ _PEER_TIMEOUTS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIM
 class Controller:
     """The decision logic of `crmd`, which performs no I/O.
 
-    It owns the state machine, the components that run on every member and, while this node is the DC, the DC's
-    components.
+    It contains the controller's state machine and the components that run on every node. While this node is the DC, it
+    also contains the components that run only on the DC.
     """
 
     def __init__(self, settings: ControllerSettings, replica: Replica, fencer: Fencer, now: Milliseconds) -> None:
@@ -319,7 +319,10 @@ class Controller:
                 assert_never(event)
 
     def _executor_replaced(self) -> None:
-        """Report the full resource state to the DC after an executor restart, which may have lost requests."""
+        """Report the state of all local resources to the DC after the executor has restarted.
+
+        This is needed because operation requests may have been lost in the restart.
+        """
         node, follower = self._member.node, self._member.follower
         if not node.replaced:
             return
@@ -383,9 +386,9 @@ class Controller:
     # Effects of the components
 
     def _flush_outbox(self) -> None:
-        """Perform the effects that the controller's components have queued, in order.
+        """Perform the effects, such as messages and CIB writes, that the controller's components have queued, in order.
 
-        If an effect queues further effects, those are performed first.
+        If one effect produces new effects, they are performed before the rest of the queue.
         """
         for effect in take(self._outbox):
             self._perform(effect)

@@ -89,8 +89,8 @@ def text_of(document: Document, deadtime_ms: int) -> str:
 def write(root: Path, text: str) -> None:
     """Write the generated corosync.conf, or raise `OSError`.
 
-    Do nothing unless /etc/corosync exists and Pacekeeper's commands replace Corosync's on this machine (the marker file
-    `PLACED`). A real Corosync configuration is never overwritten.
+    The file is written only if /etc/corosync exists, and the marker file `PLACED` shows that Pacekeeper's commands are
+    installed in place of Corosync's. A real Corosync configuration is never overwritten.
     """
     path = root / FILE.relative_to("/")
     if not (root / PLACED.relative_to("/")).exists() or not path.parent.is_dir():
@@ -104,7 +104,10 @@ def write(root: Path, text: str) -> None:
 
 
 def restore_original(root: Path) -> None:
-    """Remove the generated corosync.conf and restore the original, if any. Raise `OSError` on failure."""
+    """Remove the generated corosync.conf.
+
+    If it replaced an earlier file, restore that file. Raise `OSError` on failure.
+    """
     path = root / FILE.relative_to("/")
     with suppress(FileNotFoundError):
         if path.read_text(errors="replace").startswith(_FIRST):

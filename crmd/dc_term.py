@@ -88,7 +88,7 @@ AWAKE_MS = 3000
 
 
 class EarlierTerms(Struct, frozen=True):
-    """The state that a controller carries from one of its DC terms to the next."""
+    """The state that a controller keeps after it stops being the DC, for use if it is elected again."""
 
     last_transition: int
     last_request: int = 0
@@ -154,9 +154,9 @@ class DcTerm:
     # Start and end of the term
 
     def begin(self, now: Milliseconds, *, continuing: bool) -> None:
-        """Start this node's term as DC and send join offers.
+        """Start acting as the DC and send join offers.
 
-        `continuing` means that the node has followed no other DC since its own last term.
+        `continuing` means that this node was the DC before, and has not joined another DC since.
         """
         members, follower, term = self._membership, self._member.follower, self.term
         assert members.view is not None
@@ -185,9 +185,10 @@ class DcTerm:
         return Hold(self._membership.hold_until, "for stop-grace to expire")
 
     def _startup_hold(self) -> Hold:
-        """Return the dc-deadtime delay, which lets unseen nodes finish booting instead of being fenced.
+        """Return how long a new DC waits for nodes that it has not seen yet (`dc-deadtime`), so that they can finish
+        booting instead of being fenced.
 
-        Nodes that the cluster stack knows to be down are not awaited, even if this controller has never seen them.
+        The DC does not wait for nodes that the cluster stack already knows to be down.
         """
         seen = (*self._membership.generations, *self._membership.left)
         unseen = [name for name in self._cib.voters if name not in seen]
@@ -201,9 +202,10 @@ class DcTerm:
         return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term())
 
     def _refuse_fencings(self, dc: Coordinator) -> None:
-        """Reject the clients' fencing requests that have not started.
+        """Reject the queued client fencing requests when this node stops being the DC.
 
-        Members resend other requests to the next DC, but never fencing requests, which could then run twice.
+        Other requests need no reply, because the members resend them to the next DC. Fencing requests are never resent,
+        since a node could then be fenced twice.
         """
         open_effects = [*self._open, *take(self._dc_outbox)]
         begun_never = [(each.origin, each.number) for each in open_effects if isinstance(each, FenceForTool)]
@@ -347,7 +349,10 @@ class DcTerm:
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:
-        """Pass a fencing result to the DC component that requested the fencing, if it did so in the current DC term."""
+        """Pass a fencing result to the DC component that requested the fencing.
+
+        Ignore the result if the request was made before the latest DC election.
+        """
         dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
             dc.clients.fenced(asked.origin, asked.number, done, now)

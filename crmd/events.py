@@ -30,7 +30,10 @@ from stonith.messages import FenceRecord
 
 
 class FromHeartbeat(msgspec.Struct, frozen=True, tag=True):
-    """A message on the heartbeat socket. The first one after each connection is Welcome."""
+    """Event: the controller received a message from the local heartbeat daemon.
+
+    The first message on each new connection is `Welcome`.
+    """
 
     message: HeartbeatToController
 
@@ -44,7 +47,7 @@ class ExecutorConnected(msgspec.Struct, frozen=True, tag=True):
 
 
 class FromExecutor(msgspec.Struct, frozen=True, tag=True):
-    """A message on the lrmd socket."""
+    """Event: the controller received a message from the local executor, lrmd."""
 
     message: ExecutorToController
 
@@ -74,9 +77,9 @@ class ScheduleFailed(msgspec.Struct, frozen=True, tag=True):
 
 
 class ClientAsked(msgspec.Struct, frozen=True, tag=True):
-    """A client request that needs the controller's decision logic, because the I/O layer cannot answer it alone.
+    """Event: a client sent a request that the controller's decision logic must handle.
 
-    The controller replies with exactly one `ToClient`.
+    Simple requests are answered by the I/O layer instead. Each event results in exactly one `ToClient` reply.
     """
 
     client: int
@@ -106,7 +109,7 @@ class Paused(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodeTaskDone(msgspec.Struct, frozen=True, tag=True):
-    """The result of a task that `RunNodeTask` requested."""
+    """Event: a command or health inspection that this node ran for a client has finished (see `RunNodeTask`)."""
 
     sender: str
     number: int
@@ -185,10 +188,12 @@ class CibReplaced(msgspec.Struct, frozen=True, tag=True):
 
 
 class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
-    """Run the scheduler on the current CIB. The reply is `Scheduled` or `ScheduleFailed` with the same `request`.
+    """Asks the I/O layer to run the scheduler on the current CIB. The reply is `Scheduled` or `ScheduleFailed`, with
+    the same `request` number.
 
-    `at` is the Unix time for evaluating rules. The scheduler verifies its copy of the CIB with `version` and the
-    `configuration` digest. It omits all actions that depend on the `busy` resources.
+    `at` is the Unix time for evaluating rules. `version` and `configuration` are the CIB's version and digest, with
+    which the scheduler verifies its own copy. `busy` lists the resources with unfinished actions. The scheduler omits
+    all actions that depend on them.
     """
 
     request: int
@@ -238,7 +243,10 @@ class RunNodeTask(msgspec.Struct, frozen=True, tag=True):
 
 
 class OpenLink(msgspec.Struct, frozen=True, tag=True):
-    """Connect to a remote node. No message is sent until the peer has presented that node's certificate."""
+    """Asks the I/O layer to connect to a remote node.
+
+    No message is sent until the node has been authenticated by its TLS certificate.
+    """
 
     link: Link
     address: MachineAddress

@@ -11,7 +11,7 @@ from ipc.log.rotation import sighup_blocked
 
 
 class HelperProcess:
-    """Runs one child process at a time and forwards log rotation to it."""
+    """Runs one child process at a time, and makes the child reopen its log file when the logs are rotated."""
 
     def __init__(self) -> None:
         self._process: asyncio.subprocess.Process | None = None

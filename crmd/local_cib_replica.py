@@ -49,7 +49,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 
 class DcWrite(msgspec.Struct, frozen=True, tag=True):
-    """Identifies a write that the local DC made in `term`."""
+    """Identifies a CIB write that this node made as the DC. `term` identifies the election that made it DC."""
 
     term: Term
     purpose: Purpose
@@ -75,7 +75,7 @@ Writer = DcWrite | ToolWrite | NodeWrite | MarkWrite
 
 
 class WriteEnded(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a CIB write was applied or rejected."""
+    """Notifies the controller that a CIB write was applied or rejected."""
 
     writer: Writer
     outcome: Outcome
@@ -88,18 +88,21 @@ class OthersChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class ConfigurationHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the configuration may have changed."""
+    """Notifies the controller that the configuration in the local CIB may have changed."""
 
 
 class ReplicaInStep(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this member's CIB is now in sync with the DC's."""
+    """Notifies the controller that this node's CIB is now in sync with the DC's."""
 
     view: int
     round: int
 
 
 class CibAdopted(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the local replica adopted the chosen CIB or, if `ok` is false, could not parse it."""
+    """Notifies the controller that the local CIB was replaced with the newest CIB among the joining nodes.
+
+    If `ok` is false, that CIB could not be parsed and was not installed.
+    """
 
     ok: bool
 
@@ -114,7 +117,9 @@ CibEffect = WriteEnded | OthersChanged | ConfigurationHere | ReplicaInStep | Cib
 
 
 class LocalReplica:
-    """Drives the local CIB replica and tracks the origin of each pending write."""
+    """Connects the controller to this node's CIB replica, and remembers which component requested each pending CIB
+    write.
+    """
 
     def __init__(self, outbox: Outbox[CibEffect], replica: Replica, cib: CibView) -> None:
         self._outbox = outbox
@@ -131,7 +136,7 @@ class LocalReplica:
 
     @property
     def point(self) -> HistoryPoint:
-        """The replica's position in the CIB's history."""
+        """The current version and recent version history of the local CIB."""
         return self._replica.point
 
     @property
@@ -161,7 +166,7 @@ class LocalReplica:
         self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
 
     def role(self, event: RoleChanged, now: Milliseconds) -> None:
-        """Tell the local CIB replica which node is the DC, and therefore decides the order of writes."""
+        """Notify the local CIB replica which node is now the DC. The DC decides the order of all CIB writes."""
         self._dispatch(event, now)
 
     @property
@@ -193,8 +198,9 @@ class LocalReplica:
     def commit(self, now: Milliseconds) -> None:
         """Apply the pending CIB writes as one patch.
 
-        Call this while still handling the event that produced them, so that no write remains queued after this node
-        stops being DC. Otherwise the next DC could apply such a write, and mark a node as down that has rejoined since.
+        Call this before the controller finishes handling the event that produced the writes. If a write were still
+        queued when this node stops being the DC, the next DC could apply it late. It could then mark a node as down
+        that has since rejoined.
         """
         self._commit_due = False
         self._dispatch(TimerFired(COMMIT_TIMER), now)
@@ -240,9 +246,10 @@ class LocalReplica:
             self._outbox.put(each)
 
     def _is_own(self, after: list[ReplicaEffect]) -> bool:
-        """Return whether a status patch contains only the DC's own writes.
+        """Return whether a patch to the CIB status section was caused only by the DC's own writes.
 
-        `after` holds the replica's effects that follow the patch, which include the result of each write in it.
+        `after` is the replica's output that follows the patch. It contains the result of each write in the patch, which
+        identifies the writer.
         """
         own = False
         for effect in after:
@@ -260,12 +267,14 @@ class LocalReplica:
 def dc_role(
     term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int, confirmed_in: int = 0
 ) -> RoleChanged:
-    """Return the event that gives the local CIB replica the DC role.
+    """Return the event that notifies the local CIB replica that this node is the DC.
 
-    The role allows configuration writes only if enough voting nodes have reported their CIB version history. `told` is
-    the number that did. In a partition with exactly half of the votes, every voting node must report and take part,
-    because any of them could be the only one shared with an earlier majority. `confirmed_in` is the number of the
-    membership in which the chosen CIB was last confirmed.
+    The event allows configuration changes only if enough voting nodes have sent their CIB version history to the DC.
+    `told` is the number that have. In a partition with exactly half of the votes, all its voting nodes must have done
+    so and must replicate from the DC. Any one of them could be the only node in the partition with the latest
+    acknowledged change.
+
+    `confirmed_in` is the sequence number of the membership in which a DC last accepted the chosen CIB as authoritative.
     """
     majority = quorum.basis == "majority"
     taking_part = sum(name in votes for name in members)
@@ -284,7 +293,7 @@ def dc_role(
 
 
 def member_role(term: Term, votes: tuple[str, ...], quorum: Quorum) -> RoleChanged:
-    """The role of a replica that follows a DC."""
+    """Return the event that makes the local CIB replica receive its updates from the DC on another node."""
     return RoleChanged(
         "member",
         term.dc,

@@ -100,7 +100,10 @@ from stonith.fencer import Fencer
 
 
 class PeerChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: notify the DC of a change in a member's controller, after the election has processed it."""
+    """Notifies the DC that another member's controller process has started or stopped.
+
+    The election logic has already handled the change.
+    """
 
     node: str
     state: PeerState
@@ -116,9 +119,9 @@ ToMember = (
 
 
 class LocalMember:
-    """Owns the controller components that run on every member, DC or not, and routes events to them.
+    """Holds the controller components that run on every cluster node, including the DC, and routes events to them.
 
-    The controller and the DC also call them directly.
+    Other parts of the controller may also call these components directly.
     """
 
     def __init__(
@@ -131,10 +134,10 @@ class LocalMember:
         all_know: Callable[[str], bool],
         is_recorded: Callable[[], bool],
     ) -> None:
-        """Create the controller components that run on every member.
+        """Create the controller components that run on every cluster node.
 
-        The callback `all_know` returns whether all members support a capability, and `is_recorded` whether their states
-        are in the CIB. Both answers come from the DC.
+        Two callbacks provide information from the DC. `all_know` returns whether all members support a given
+        capability. `is_recorded` returns whether the DC has written all members' states to the CIB.
         """
         me = self._me = settings.node
         self._outbox = outbox
@@ -194,7 +197,10 @@ class LocalMember:
             self.lost("it has not joined the cluster yet", now)
 
     def installed(self, message: ViewInstalled, now: Milliseconds) -> None:
-        """Handle a new membership view: cancel any local stop of resources and start an election."""
+        """Start a DC election for a new cluster membership.
+
+        If this node was stopping its resources because it had dropped out of the cluster, cancel the remaining stops.
+        """
         view = message.view
         self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled, voters=self.cib.voters)
         self.node.generation = self.membership.generations[self._me]
@@ -211,11 +217,16 @@ class LocalMember:
         self._reset_if_cut_off(message)
 
     def _reset_if_cut_off(self, message: ViewInstalled) -> None:
-        """Reset this node if it has lost quorum and `no-quorum-policy=fence`.
+        """Reset this node if it has lost quorum and `no-quorum-policy=fence`. Each node resets itself, because an
+        isolated partition may not reach a fence device.
 
-        Each member resets itself, because an isolated partition may not reach a fence device. There are three
-        exceptions. A node that never had quorum would reset at every boot. Peers that left cleanly take over no
-        resources. A node of a two-node cluster may only be waiting for the arbiter's vote.
+        The node is not reset in these cases:
+
+        - It has never had quorum. Otherwise it would reset itself after every boot.
+
+        - The other nodes shut down cleanly, so they will not take over its resources.
+
+        - It belongs to a two-node cluster and may only be waiting for the arbiter's vote.
         """
         options, quorum = self.cib.options(), message.quorum
         wanted = options.no_quorum_policy == "fence" and options.stonith_enabled and not options.maintenance_mode
@@ -289,7 +300,10 @@ class LocalMember:
             self.clients.controller_away(node)
 
     def dc_gone(self, peer: PeerChanged, now: Milliseconds) -> bool:
-        """Start a new election if the DC's controller has stopped, and return whether it has."""
+        """Start a new election if `peer` reports that the DC's controller has stopped.
+
+        Return whether an election was started.
+        """
         if peer.state == "up" or peer.node != self.follower.term.dc:
             return False
         reason = f"the controller of the DC {peer.node} is {peer.state}"
@@ -331,7 +345,11 @@ class LocalMember:
         return self.follower.serving and self.follower.dc_knows_remotes
 
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
-        """Pass a remote node's message or disconnection to the ping or connection resource that opened the link."""
+        """Dispatch a message or disconnection from a remote node.
+
+        It goes to the component that opened the connection, which is either a reachability ping or the node's
+        connection resource.
+        """
         if not self.pings.on_link_event(event, now):
             self.connections.on_link_event(event, now)
 
@@ -363,7 +381,10 @@ class LocalMember:
                 self.clients.submit(event, now)
 
     def forwarded(self, sender: str, message: Forward | ForwardAnswer, now: Milliseconds) -> bool:
-        """Handle a forwarded request for this node or a reply for a local client. Return False if it is for the DC."""
+        """Handle a client request that another node forwarded to this node, or another node's reply to a local client.
+
+        Return False if the message must be handled by the DC logic instead.
+        """
         match message:
             case Forward(number, QueryNode() as request, user):
                 self._outbox.send(sender, self.clients.read(number, request, user))

@@ -54,10 +54,10 @@ class ApplyCib(msgspec.Struct, frozen=True, tag=True):
 
 
 class TryWrites(msgspec.Struct, frozen=True, tag=True):
-    """Perform a dry run of CIB writes on a copy, with the same checks as ApplyCib.
+    """A request for a dry run of CIB writes, with the same checks as ApplyCib. Answered with WritesTried.
 
-    Answered with WritesTried. This is not an option of ApplyCib, because an older controller would ignore the option
-    and make the change.
+    This is a separate request rather than a flag of ApplyCib, because an older controller would ignore the flag and
+    really change the CIB.
     """
 
     id: int
@@ -67,9 +67,10 @@ class TryWrites(msgspec.Struct, frozen=True, tag=True):
 
 
 class Subscribe(msgspec.Struct, frozen=True, tag=True):
-    """Subscribe to changes.
+    """A request to subscribe to cluster changes.
 
-    ClusterState and CibContent are sent at once, then CibChanged or ClusterState per change.
+    The controller first sends the current ClusterState and CibContent. It then sends CibChanged for each CIB change,
+    and ClusterState for each state change.
     """
 
     id: int
@@ -91,7 +92,10 @@ class WaitIdle(msgspec.Struct, frozen=True, tag=True):
 
 
 class CleanupResource(msgspec.Struct, frozen=True, tag=True):
-    """Clear failures, or the whole history with `refresh`, and probe again. Empty filters match everything."""
+    """A request to clear resource failures and probe the resources again.
+
+    With `refresh`, the whole operation history is cleared. An empty resource, node or operation name matches all.
+    """
 
     id: int
     resource: str = ""
@@ -192,9 +196,10 @@ class QueryDevices(msgspec.Struct, frozen=True, tag=True):
 
 
 class ChangeFiles(msgspec.Struct, frozen=True, tag=True):
-    """Change ha.cf or authkeys on all running members, or on none. Requires root or the daemons' user.
+    """A request to change ha.cf or authkeys on all running members. If any member rejects the change, none applies it.
 
-    Without a change, each member reloads its files. Answered with FilesChanged.
+    If the request contains no change, the members only reload their files. The client must be root or the user that
+    runs the cluster daemons. Answered with FilesChanged.
     """
 
     id: int
@@ -239,9 +244,11 @@ class AskOutline(msgspec.Struct, frozen=True, tag=True):
 
 
 class RunCommand(msgspec.Struct, frozen=True, tag=True):
-    """Run a command on a member as the daemons' user. Requires root or that user. Answered with Output.
+    """A request to run a command on a cluster node, as the user that runs the cluster daemons. The client must be that
+    user or root.
 
-    Failed with UNAVAILABLE or NO_HOST means that the command did not run. With any other code, it may have run.
+    The reply is Output or Failed. If Failed has the code UNAVAILABLE or NO_HOST, the command did not run. With any
+    other code, it may have run.
     """
 
     id: int
@@ -264,7 +271,10 @@ class ReadOutput(msgspec.Struct, frozen=True, tag=True):
 
 
 class LookAround(msgspec.Struct, frozen=True, tag=True):
-    """Run a read-only inspection on a member. Requires root or the daemons' user. Answered with Output."""
+    """A request to run a read-only health inspection on a cluster node.
+
+    The client must be root or the user that runs the cluster daemons. Answered with Output.
+    """
 
     id: int
     node: str
@@ -290,9 +300,9 @@ Errand = RunCommand | ReadOutput | LookAround | ReadIncidents
 
 
 class Login(msgspec.Struct, frozen=True, tag=True):
-    """The first message of a remote client. Answered with Done or Failed.
+    """The login request that a remote administration client must send first. Answered with Done or Failed.
 
-    With a client certificate, `password` is empty and `user` is optional.
+    If the client authenticates with a TLS certificate, `password` is empty and `user` is optional.
     """
 
     id: int
@@ -303,9 +313,11 @@ class Login(msgspec.Struct, frozen=True, tag=True):
 
 
 class ActFor(msgspec.Struct, frozen=True, tag=True):
-    """Hand the connection over to an authenticated remote user. Requires root or hacluster. Answered with Done.
+    """A request to switch this connection to the identity of an authenticated remote user. Requires root or hacluster.
+    Answered with Done.
 
-    Later requests have that user's permissions and no default node.
+    Later requests run with that user's permissions. They must name their node explicitly, because the local node is no
+    longer the default.
     """
 
     id: int
@@ -365,7 +377,8 @@ class CibContent(msgspec.Struct, frozen=True, tag=True, omit_defaults=True):
 class CibApplied(msgspec.Struct, frozen=True, tag=True):
     """Answer to ApplyCib: the change was applied.
 
-    `kept_on` is the number of nodes, out of `members`, that have written it to disk. It is 0 for a status change.
+    `kept_on` is the number of nodes that have written the change to disk, and `members` is the total number of members.
+    `kept_on` is 0 for a change to the status section, which is never written to disk.
     """
 
     id: int

@@ -118,10 +118,11 @@ class NodeShutdown:
             self._node.local_stop.begin(f"there is no DC to move the resources: {self.reason}")
 
     def _may_stay(self) -> frozenset[str] | None:
-        """Return the resources that may stay running after the shutdown: unmanaged ones, and those that failed to stop.
+        """Return the resources that may be left running when this node shuts down: unmanaged resources, and those that
+        failed to stop.
 
-        Return None unless this node has joined a DC and all members support the CIB record that prevents starting such
-        resources elsewhere.
+        Leaving them running requires a CIB record that stops other nodes from starting them. Return None if that record
+        cannot be used, because this node has not joined a DC or some member does not support it.
         """
         if not self._member.serving or not self._all_know(LEFT_RUNNING):
             return None
@@ -154,10 +155,10 @@ class NodeShutdown:
             self.due = self.due or bool(self.reason)
 
     def let_go(self, by: LetGo, now: Milliseconds) -> None:
-        """Leave the cluster now that all managed resources have stopped.
+        """Leave the cluster, now that all managed resources on this node have stopped.
 
-        Any remaining resources are left running. In that case, the node first waits until the other nodes have stored a
-        CIB record that prevents starting those resources elsewhere.
+        If other resources are still running here, first record them in the CIB and wait until the other nodes have
+        stored that record. It prevents them from starting those resources a second time.
         """
         scores = self._cib.transient(self._me)
         self._leaves = tuple(
@@ -179,9 +180,9 @@ class NodeShutdown:
         self._leave(by, ())
 
     def mark_written(self, key: str, refusal: str, now: Milliseconds) -> None:
-        """Continue the shutdown after the list of resources left running has been written to the CIB.
+        """Continue the shutdown after the attempt to record in the CIB which resources this node leaves running.
 
-        `refusal` is the error, if any.
+        If the write failed, `refusal` is the error message.
         """
         by = self._let_go_by
         if by is None or by.key != key:
@@ -206,7 +207,10 @@ class NodeShutdown:
         self.due = True
 
     def _warn_without_quorum(self) -> None:
-        """Warn that a majority in another partition cannot know what is left running here."""
+        """Log a warning if this node leaves resources running while it has no quorum and fencing is disabled.
+
+        A quorate partition would not know about these resources and could start them again.
+        """
         lost = set(self._cib.voters) - {*self._membership.names, *self._membership.left}
         if lost and not self._membership.quorum.quorate and not self._cib.options().stonith_enabled:
             text = (
@@ -225,10 +229,11 @@ class NodeShutdown:
             self._outbox.send(by.dc, answer)
 
     def fenced_alive(self, reason: str) -> None:
-        """Reboot, or stop the cluster software if so configured, after learning that this running node was fenced.
+        """Handle the notification that this node was fenced although it is still running. Reboot, or only stop the
+        cluster software if so configured.
 
-        This happens with storage fencing or a misconfigured device. Other nodes are about to start this node's
-        resources.
+        A node can survive storage fencing or a misconfigured fence device. It must not continue, because other nodes
+        are about to start its resources.
         """
         if self.due:
             return

@@ -17,7 +17,10 @@ from ipc.log.record import Level, Note
 
 
 class SendToMembers(msgspec.Struct, frozen=True, tag=True):
-    """Send a message to the members in `to`, which may include this node, or to all other members if it is empty."""
+    """A request to send a message to the cluster members listed in `to`, which may include this node.
+
+    If `to` is empty, the message goes to all other members.
+    """
 
     to: tuple[str, ...]
     message: PeerMessage
@@ -36,16 +39,17 @@ Each = TypeVar("Each")
 
 
 class Outbox(Generic[Asked]):
-    """An ordered queue of effects: the messages, timers and log records that a component asks to have performed.
+    """An ordered queue of effects, which are a component's requests to send a message, set a timer or write a log
+    record.
 
-    The type parameter lists the effects allowed in addition to `Common`.
+    Every queue accepts the effect types in `Common`. The type parameter adds those that are specific to the component.
     """
 
     def __init__(self) -> None:
         self.effects: list[Common | Asked] = []
 
     def put(self, effect: Common | Asked) -> None:
-        """Queue an effect."""
+        """Queue an effect (an I/O request) for the controller to perform later."""
         self.effects.append(effect)
 
     def send(self, to: str, message: PeerMessage) -> None:
@@ -66,6 +70,6 @@ class Outbox(Generic[Asked]):
 
 
 def take(outbox: Outbox[Each]) -> list[Common | Each]:
-    """Remove and return all queued effects."""
+    """Remove and return all queued effects (I/O requests), so that the caller can perform them."""
     effects, outbox.effects = outbox.effects, []
     return effects

@@ -38,10 +38,10 @@ _SIGNED = b"cib.xml is Pacekeeper's copy. Without this file, the node's next sta
 
 
 def take_over(root: Path) -> bool:
-    """Move Pacemaker's CIB files to the backup directory if necessary, and return whether they were moved.
+    """Move Pacemaker's own CIB files to a backup directory, so that Pacekeeper can put a copy of its CIB in their
+    place. Return whether any were moved.
 
-    Raise `OSError` on failure. This function and `restore_originals` can be repeated after an interruption at any
-    point.
+    Raise `OSError` on failure. If this function or `restore_originals` is interrupted, it is safe to call it again.
     """
     directory = root / DIRECTORY.relative_to("/")
     aside, moving = directory.with_name(_ASIDE), directory.with_name(_MOVING)
@@ -125,7 +125,11 @@ def open_store(root: Path, directory: Path, validator: Validator) -> Store:
 
 
 def _restored(root: Path, source: str, validator: Validator) -> Document | None:
-    """Return the validated CIB that was restored into Pacemaker's directory, if any. Raise `CibError` or `OSError`."""
+    """Return the validated CIB that an administrator has restored into Pacemaker's CIB directory, or None if there is
+    none.
+
+    Raise `CibError` or `OSError` on failure.
+    """
     if not _is_ours(root):
         return None
     with _opened(root / DIRECTORY.relative_to("/")) as there:
@@ -159,7 +163,10 @@ def _move(origin: Path, target: Path) -> None:
 
 
 def _put(there: int, name: str, content: bytes) -> None:
-    """Replace a file atomically. It is not synced to disk, because the next start writes it again."""
+    """Atomically replace a file in Pacemaker's CIB directory.
+
+    No fsync is needed, because the file is only a copy that is rewritten whenever the controller starts.
+    """
     new = f".{name}.pacekeeper"
     with suppress(FileNotFoundError):
         os.unlink(new, dir_fd=there)

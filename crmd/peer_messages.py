@@ -32,7 +32,10 @@ class Term(msgspec.Struct, frozen=True, order=True):
     dc: str
 
     def newer(self, other: Term) -> bool:
-        """Return whether this term is from a later election than `other`. Of two DCs in one round, neither is newer."""
+        """Return whether this DC term comes from a later election than `other`.
+
+        The result is False if both come from the same election round, even if they name different DCs.
+        """
         return (self.view, self.round) > (other.view, other.round)
 
 
@@ -70,7 +73,7 @@ A feature that needs all members is used only after each has listed the capabili
 
 
 class Vote(msgspec.Struct, frozen=True, tag=True):
-    """A member's participation in an election round, with the facts by which it is ranked as a candidate."""
+    """A member's vote in a DC election. It carries the data by which the sender is ranked as a candidate for DC."""
 
     view: int
     round: int
@@ -89,7 +92,9 @@ class Vote(msgspec.Struct, frozen=True, tag=True):
 
 
 class FencingHere(msgspec.Struct, frozen=True):
-    """The status of a member's fencer, which the DC needs regardless of who requested the operations."""
+    """A member's report to the DC of its running and completed fencing operations, including those that the DC did not
+    request.
+    """
 
     resets: tuple[str, ...]
     """The nodes for which fencing has been requested and has not finished."""
@@ -114,14 +119,21 @@ class PrivateSet(msgspec.Struct, frozen=True):
 
 
 class PrivateChanged(msgspec.Struct, frozen=True, tag=True):
-    """DC to members that support it: new versions of some nodes' private attributes."""
+    """A message in which the DC distributes updated private node attributes.
+
+    It is sent only to members whose release supports this message.
+    """
 
     term: Term
     sets: tuple[PrivateSet, ...]
 
 
 class Dampened(msgspec.Struct, frozen=True, tag=True):
-    """DC to members that support it: a dampened attribute value is waiting to be written."""
+    """A message in which the DC announces a node attribute value that will be written to the CIB after its dampening
+    delay.
+
+    It is sent only to members whose release supports this message.
+    """
 
     term: Term
     name: str
@@ -131,7 +143,7 @@ class Dampened(msgspec.Struct, frozen=True, tag=True):
 
 
 class Offer(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: an invitation to join the DC of this term."""
+    """A join offer, in which the elected DC invites a member to accept it as DC and report its state."""
 
     term: Term
     incarnation: int
@@ -145,8 +157,8 @@ class Offer(msgspec.Struct, frozen=True, tag=True):
 
 
 class Refuse(msgspec.Struct, frozen=True, tag=True):
-    """Member to an outdated DC: its offer or request was rejected because the member follows another
-    election's result.
+    """A message in which a member rejects a DC's join offer or action request, because the member has accepted a DC
+    from another election.
     """
 
     term: Term
@@ -248,7 +260,10 @@ class VotersCommitted(msgspec.Struct, frozen=True, tag=True):
 
 
 class Order(msgspec.Struct, frozen=True, tag=True):
-    """Run an operation. Its result comes back in Results, with the operation's transition key."""
+    """A message in which the DC asks a node to run a resource operation.
+
+    The node returns the result in a `Results` message, identified by the operation's transition key.
+    """
 
     stamp: OrderStamp
     operation: Operation
@@ -276,7 +291,11 @@ class ForgetOrder(msgspec.Struct, frozen=True, tag=True):
 
 
 class LeaveOrder(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: all its managed resources have stopped, so it may leave the cluster (do_shutdown)."""
+    """A message in which the DC allows a member to shut down, because all of the member's managed resources have
+    stopped.
+
+    It corresponds to Pacemaker's do_shutdown action.
+    """
 
     stamp: OrderStamp
     key: str
@@ -287,7 +306,10 @@ class LeaveOrder(msgspec.Struct, frozen=True, tag=True):
 
 
 class OrderDone(msgspec.Struct, frozen=True, tag=True):
-    """The reply to an action request that was rejected, or whose outcome is not recorded in the history."""
+    """A node's reply to a DC request that produces no entry in the operation history, such as cancelling a monitor.
+
+    It is also sent when the node rejects a request.
+    """
 
     key: str
     outcome: Literal["done", "failed", "refused"]
@@ -375,9 +397,10 @@ class Stopping(msgspec.Struct, frozen=True, tag=True):
 
 
 class Leased(msgspec.Struct, frozen=True, tag=True):
-    """A remote node confirms that it will stop its resources if it loses its connection to the cluster.
+    """A message in which a remote node confirms that it will stop its resources if it loses its connection to the
+    cluster.
 
-    It sends this after each join and after maintenance mode.
+    It is sent after each join, and when the node leaves maintenance mode.
     """
 
 
@@ -388,17 +411,20 @@ class Rival(msgspec.Struct, frozen=True, tag=True):
 
 
 class Sought(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: the link to a remote node was lost, and messages in transit may be lost too.
+    """A message in which a member notifies the DC that it lost its connection to a remote node and is trying to
+    reconnect. Messages in transit may have been lost.
 
-    Either a RemoteState follows after reconnection, or an operation result of the connection resource.
+    If the member reconnects, the DC next receives the node's `RemoteState`. Otherwise it receives an operation result
+    for the connection resource.
     """
 
 
 class TryToReach(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: ping a remote node, and send Reached to the member `asker` if the node answers.
+    """A request from the DC to a member to ping a remote node. If the node answers, the member sends `Reached` to the
+    member named in `asker`.
 
-    A member can also send this to the DC, wrapped in OfRemote, to have it forwarded to all members. The requesting
-    member then receives a copy too, which confirms the forwarding.
+    A member that cannot connect to a remote node can originate this request by sending it to the DC inside `OfRemote`.
+    The DC forwards it to all members, including the originator, which thereby learns that it was forwarded.
     """
 
     node: str
@@ -409,7 +435,9 @@ class TryToReach(msgspec.Struct, frozen=True, tag=True):
 
 
 class WasFenced(msgspec.Struct, frozen=True, tag=True):
-    """DC to a remote node that is recorded as down: stop all resources."""
+    """A message in which the DC orders a remote node to stop all its resources, because the cluster has recorded the
+    node as down.
+    """
 
 
 FromMachine = RemoteState | Results | OrderDone | Stopping | Leased | Rival
@@ -424,9 +452,10 @@ class OfRemote(msgspec.Struct, frozen=True, tag=True):
 
 
 class ToRemote(msgspec.Struct, frozen=True, tag=True):
-    """DC to the member that is connected to a remote node: relay this message to that node.
+    """A message for a remote node, which the DC sends to the member that is connected to that node for relaying.
 
-    `join` identifies the node's state report (RemoteState) on which the message is based.
+    `join` identifies the remote node's latest join request (`RemoteState`) that the DC had received when it sent the
+    message.
     """
 
     node: str

@@ -24,7 +24,10 @@ INSPECTION_BYTES_MAX = 256 * 1024
 
 
 def silence_ms(deadtime_ms: int) -> int:
-    """Return the timeout for a silent link, which is also the time spent trying to reconnect."""
+    """Return how long a connection to a remote node may be silent before it counts as lost.
+
+    A member then tries to reconnect for the same length of time.
+    """
     return max(deadtime_ms, SILENCE_MIN_MS)
 
 
@@ -47,7 +50,10 @@ def emptied_ms(deadtime_ms: int, stop_grace_ms: int) -> int:
 
 
 class Rank(IntEnum):
-    """The strength of a member's quorum. A remote node uses it to choose when several members try to control it."""
+    """Ranks a cluster member by the kind of quorum that its partition has.
+
+    When members of different partitions try to control a remote node, the remote node uses this rank to choose one.
+    """
 
     NONE = 0
     SHARED = 1
@@ -56,9 +62,8 @@ class Rank(IntEnum):
 
 
 class Standing(msgspec.Struct, frozen=True):
-    """A member's membership number and quorum strength.
-
-    A remote node compares them when several members try to control it.
+    """The data by which a remote node chooses between cluster members that compete to control it: the sequence number
+    of a member's current membership, and the kind of quorum that the member has.
     """
 
     member: str
@@ -91,9 +96,9 @@ class Claim(msgspec.Struct, frozen=True, tag=True):
 
 
 class Beat(msgspec.Struct, frozen=True, tag=True):
-    """The keepalive that a member sends to the remote node that it controls, from the node's first `RemoteState` on.
+    """The keepalive that a member sends to a remote node that it controls.
 
-    The node replies with `Here`.
+    Keepalives begin once the node has accepted the connection and reported its state. The node replies with `Here`.
     """
 
     standing: Standing
@@ -112,8 +117,8 @@ class TellState(msgspec.Struct, frozen=True, tag=True):
 class Ordered(msgspec.Struct, frozen=True, tag=True):
     """A message from the DC that a member relays to a remote node.
 
-    `join` identifies the node's state report (RemoteState) on which it is based. The message is dropped if the node has
-    sent a newer report.
+    `join` identifies the node's latest state report (`RemoteState`) that the DC had received. If the node has sent a
+    newer report since, the message is outdated and is dropped.
     """
 
     join: tuple[int, int]
@@ -139,9 +144,11 @@ class Owned(msgspec.Struct, frozen=True, tag=True):
 
 
 class ToolBytes(msgspec.Struct, frozen=True, tag=True):
-    """A request from a command-line tool on a remote node, or its reply, tunnelled over the node's link.
+    """A request from a command-line tool on a remote node, or the reply to it, tunnelled over the node's connection to
+    the cluster.
 
-    The I/O layer handles it without the state machines. An empty payload closes the tool's channel.
+    The I/O layer forwards the payload directly, without involving the cluster logic. An empty payload ends the tool's
+    session.
     """
 
     channel: int
@@ -149,9 +156,9 @@ class ToolBytes(msgspec.Struct, frozen=True, tag=True):
 
 
 class Secrets(msgspec.Struct, frozen=True, tag=True):
-    """A resource's secret parameters, sent to a remote node ahead of the action request that needs them.
+    """A resource's secret parameters, sent to a remote node just before the operation that needs them.
 
-    The I/O layer handles this message, so the state machines never see it.
+    Only the I/O layer handles this message, so the secrets never enter the cluster logic.
     """
 
     resource: str
@@ -159,9 +166,9 @@ class Secrets(msgspec.Struct, frozen=True, tag=True):
 
 
 class Trust(msgspec.Struct, frozen=True, tag=True):
-    """Make the remote node trust a CA for member certificates.
+    """A request that a remote node accept cluster members whose certificates are signed by the given CA.
 
-    The node replies with `Trusted`. The I/O layer handles this message without the state machines.
+    The node's I/O layer handles the request directly and replies with `Trusted`.
     """
 
     authority: str
@@ -178,10 +185,11 @@ class Trusted(msgspec.Struct, frozen=True, tag=True):
 
 
 class Inspect(msgspec.Struct, frozen=True, tag=True):
-    """Ask a remote node to run a read-only health inspection (see `crmd.daemon.health_inspection_runner`).
+    """A request that a remote node run a read-only health inspection (see `crmd.daemon.health_inspection_runner`).
+    Answered with Inspected.
 
-    Answered with Inspected. It is sent on a separate link, because an earlier version closes a link on which it
-    receives this message.
+    The request uses its own connection. Earlier releases disconnect when they receive this message, which must not
+    break the node's main connection.
     """
 
     topic: str
@@ -189,7 +197,10 @@ class Inspect(msgspec.Struct, frozen=True, tag=True):
 
 
 class Inspected(msgspec.Struct, frozen=True, tag=True):
-    """The exit code and output of an inspection. The link ends after it."""
+    """A remote node's reply with the exit code and output of a health inspection.
+
+    The connection is closed after this reply.
+    """
 
     code: int
     out: bytes = b""

@@ -37,7 +37,7 @@ _OWN_SET = re.compile(r"drill-(\w+)", re.ASCII)
 
 
 class DrillMark(msgspec.Struct, frozen=True):
-    """The description of a running live drill."""
+    """The CIB record of a live drill in progress. A live drill is a failure test on the running cluster."""
 
     key: str
     """A unique alphanumeric ID."""
@@ -93,9 +93,10 @@ def write(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def hold(document: Document, mark: DrillMark) -> list[Request]:
-    """Return the requests that put a live drill's target node in standby.
+    """Return the CIB requests that put the target node of a live failure drill in standby.
 
-    They fail if the CIB no longer records the drill as running, because nothing would then end the standby.
+    The requests fail if the drill's record has been removed from the CIB. Without that record, the node would never be
+    taken out of standby again.
     """
     node = node_id(document, mark.node)
     places = attribute_places(document, node, _STANDBY) or ((_set_id(mark), ""),)
@@ -104,7 +105,10 @@ def hold(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def release(document: Document, mark: DrillMark) -> list[Request]:
-    """Return the requests that take a node out of standby, if it is still in the standby that a live drill set."""
+    """Return the CIB requests that end the standby in which a live failure drill put a node.
+
+    A standby that the drill did not set is left unchanged.
+    """
     requests = []
     for holder, pair in attribute_places(document, node_id(document, mark.node), _STANDBY):
         path = f"{_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"

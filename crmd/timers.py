@@ -33,7 +33,10 @@ class Timer(msgspec.Struct, frozen=True):
     """The numbers that distinguish timers of the same kind, such as a transition number and an action ID."""
 
     def of(self, *numbers: int) -> Timer:
-        """Return a timer of the same kind, distinguished by `numbers`, such as a transition number and an action ID."""
+        """Return a separate instance of this timer, identified by `numbers`.
+
+        For example, each action gets its own timer, identified by the transition number and action ID.
+        """
         return Timer(self.whose, self.what, numbers)
 
     @property
@@ -42,16 +45,19 @@ class Timer(msgspec.Struct, frozen=True):
         return ".".join((self.whose.value, self.what, *map(str, self.about)))
 
     def at(self, at: int) -> SetTimer:
-        """Return the effect that sets this timer for the time `at`."""
+        """Return a request that asks the event loop to fire this timer at the time `at`."""
         return SetTimer(self.name, Milliseconds(at))
 
     def off(self) -> CancelTimer:
-        """Return the effect that cancels this timer."""
+        """Return a request that asks the event loop to cancel this timer."""
         return CancelTimer(self.name)
 
 
 def timer_of(name: str) -> Timer | None:
-    """Parse a timer name. Return None for the timers of the CIB replica and the fencer, which have their own names."""
+    """Parse a name such as `dc.action.17.4` into a `Timer`.
+
+    Return None for the timers of the CIB replica and the fencer, which use a different naming scheme.
+    """
     whose, _, rest = name.partition(".")
     if whose not in _VALUES:
         return None
@@ -78,10 +84,11 @@ class Timers:
             self._at.pop(effect.name, None)
 
     def postpone(self, name: str, now: Milliseconds) -> SetTimer | None:
-        """Extend the wait for another node's reply if its timer fired late, up to `STRETCH_MAX` times.
+        """Extend the timeout for another node's reply if its timer fired late. Return None if the timeout must take
+        effect now.
 
-        Return None if the timeout must take effect now. A late timer means that this process stalled, so the reply may
-        be waiting unread.
+        A late timer means that this process stalled, so the reply may have arrived but not been read yet. A timeout is
+        extended at most `STRETCH_MAX` times.
         """
         late_ms, times = now - self._at.get(name, now), self._times_put_off.get(name, 0)
         if late_ms <= LATE_MS or times >= STRETCH_MAX:

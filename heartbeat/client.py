@@ -26,7 +26,10 @@ class HeartbeatClient:
 
     @classmethod
     async def connect(cls, directories: NodeDirectories) -> "HeartbeatClient":
-        """Connect and attach as crmd, retrying indefinitely. Use `asyncio.timeout` to limit the wait."""
+        """Connect to the heartbeat daemon and register as its controller (crmd), retrying indefinitely.
+
+        Use `asyncio.timeout` to limit the wait.
+        """
         while True:
             try:
                 connection = await unix_sockets.connect(directories.heartbeat_socket)

@@ -25,7 +25,10 @@ class QueryFailed(Exception):
 
 
 def member_trials(directories: NodeDirectories) -> dict[str, FilesTaken]:
-    """Return each member's result of a dry run of reloading ha.cf and authkeys. Raises QueryFailed."""
+    """Ask every member to check whether it could reload ha.cf and authkeys, without applying them.
+
+    Return each member's result. Raises QueryFailed.
+    """
     return _query(directories, "trials", dict[str, FilesTaken]) or {}
 
 

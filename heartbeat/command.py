@@ -135,7 +135,10 @@ def _names_another_node(options: argparse.Namespace, running: Status | None) -> 
 
 
 class _Parser(argparse.ArgumentParser):
-    """An argument parser that tolerates a closed output pipe, on which early releases of Python 3.11 fail."""
+    """An argument parser that ignores a closed output pipe.
+
+    In early Python 3.11 releases, the standard parser raises an exception in that case.
+    """
 
     def _print_message(self, message: str, file: object = None) -> None:
         is_asked_for = file is sys.stdout
@@ -253,9 +256,9 @@ def _print_error(text: str) -> None:
 
 
 def _write(stream: TextIO | None, text: str) -> None:
-    """Write to a stream.
+    """Write text to a stream, ignoring write errors.
 
-    A write error, as in `heartbeat status | head -1`, affects neither the action nor the exit code.
+    A closed pipe, as in `heartbeat status | head -1`, must not abort the command or change its exit code.
     """
     if stream is None:  # the process was started with this stream closed
         return
@@ -466,9 +469,9 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, 
 
 
 def _extend_stop_timeout(directories: NodeDirectories, granted_s: float) -> bool:
-    """Extend systemd's timeout for stopping the node, and return whether the machine is shutting down.
+    """Ask systemd for `granted_s` more seconds to stop the node, and return whether the whole machine is shutting down.
 
-    During a system shutdown the timeout is not extended again, so the daemon is told how much time it has left.
+    During a system shutdown this is the last extension, so also send the heartbeat daemon a deadline for stopping.
     """
     systemd_unit.extend_timeout(granted_s)
     if not systemd_unit.is_shutting_down():
@@ -512,7 +515,10 @@ def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _check_restart(directories: NodeDirectories) -> int:
-    """Print the risks of a restart. A node that does not answer may be restarted, since that may repair it."""
+    """Check whether this node can be restarted safely, print any risks, and return an exit code.
+
+    If the node does not answer the check, allow the restart with a warning, because restarting may repair it.
+    """
     try:
         risks = restart_risks(directories)
     except QueryFailed as error:
@@ -634,10 +640,9 @@ def _query_status(directories: NodeDirectories) -> Status | None:
 
 
 def _send_request(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
-    """Send a request to the daemon, ignoring a closed connection.
+    """Send a request to the heartbeat daemon, ignoring the error if the daemon has already closed the connection.
 
-    The daemon may reject a client before the client has sent anything. The reason for the rejection can still be read
-    afterwards.
+    That happens when it rejects a client. The caller can still read the rejection message afterwards.
     """
     with contextlib.suppress(DaemonUnreachable):
         connection.send(msgspec.msgpack.encode(message))

@@ -40,9 +40,10 @@ class LinkTarget(msgspec.Struct, frozen=True):
 
 
 class CrashAnnouncementPlan(msgspec.Struct, frozen=True):
-    """The datagrams that notify the peers if the heartbeat daemon crashes, and their destinations.
+    """The datagrams that a helper process must send to the peers if the heartbeat daemon crashes, and their
+    destinations.
 
-    Each plan completely replaces the previous one.
+    The helper uses only the latest plan that it has received.
     """
 
     node: str
@@ -56,8 +57,9 @@ class CrashAnnouncementPlan(msgspec.Struct, frozen=True):
 
 
 def pauses_ms() -> Iterator[int]:
-    """Yield the delays between the messages that tell the peers, after a crash, that resources are still
-    being stopped.
+    """Yield the delays between repeated crash notices.
+
+    After the heartbeat daemon has crashed, these notices tell the peers that this node is still stopping its resources.
     """
     for number in range(DRAIN_ANNOUNCEMENTS):
         yield QUICK_MS if number < QUICK_ANNOUNCEMENTS else SLOW_MS

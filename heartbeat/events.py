@@ -54,8 +54,8 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 class DurableState(msgspec.Struct, frozen=True):
     """The heartbeat daemon's state that must survive a power failure.
 
-    Each write replaces it completely. Without a state file, the restart counter `generation` starts at the Unix time.
-    Otherwise peers would mistake the packets of a reinstalled node for old ones.
+    Each write replaces it completely. `generation` counts restarts. On a node without a state file it starts at the
+    current Unix time, so that peers do not mistake a reinstalled node's packets for old ones.
     """
 
     generation: int = 0
@@ -75,7 +75,11 @@ class DurableState(msgspec.Struct, frozen=True):
 
 
 class Booted(msgspec.Struct, frozen=True, tag=True):
-    """The daemon has started. This is always the first event, and begins a new incarnation."""
+    """Event: the heartbeat daemon has started.
+
+    This is always the first event that the membership state machine receives. The node then takes a new generation
+    number.
+    """
 
     predecessor_alive: bool = False
     """Whether a crashed daemon's executor or crash announcer is still running.
@@ -103,7 +107,10 @@ class Persisted(msgspec.Struct, frozen=True, tag=True):
 
 
 class PersistFailed(msgspec.Struct, frozen=True, tag=True):
-    """The state file could not be written. The node can no longer vote safely and must stop."""
+    """Event: the daemon's state file could not be written.
+
+    The node must stop, because it cannot safely vote on new memberships without saving its votes.
+    """
 
     token: int
     reason: str
@@ -126,7 +133,7 @@ class Paused(msgspec.Struct, frozen=True, tag=True):
 
 
 class ControllerSaid(msgspec.Struct, frozen=True, tag=True):
-    """The attached controller sent a message."""
+    """Event: the local controller (crmd) sent a message to the heartbeat daemon."""
 
     message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset
 
@@ -138,7 +145,7 @@ class ArbiterSaid(msgspec.Struct, frozen=True, tag=True):
 
 
 class AddressAnswered(msgspec.Struct, frozen=True, tag=True):
-    """A ping address that does not belong to a cluster node replied."""
+    """Event: a ping target outside the cluster, such as a router, replied to a ping."""
 
     asked_at: Milliseconds
 
@@ -177,9 +184,10 @@ class SendDatagram(msgspec.Struct, frozen=True, tag=True):
 
 
 class Persist(msgspec.Struct, frozen=True, tag=True):
-    """Asks the I/O layer to write and fsync the daemon's state file, and then to deliver `Persisted`.
+    """A request to write and fsync the daemon's state file.
 
-    Writes must keep their order and not delay heartbeats.
+    The `Persisted` event reports its completion. These writes must be made in order, and must not delay the sending of
+    heartbeats.
     """
 
     token: int
@@ -199,9 +207,10 @@ class RebootNode(msgspec.Struct, frozen=True, tag=True):
 
 
 class PromiseReset(msgspec.Struct, frozen=True, tag=True):
-    """Record whether the peers rely on this node's watchdog reset.
+    """A request to save whether the peers rely on this node's watchdog to fence it.
 
-    The record must be written before any later effect, so that a restarted daemon does not feed the watchdog.
+    If they do, a daemon that restarts after a crash must let the watchdog reset the machine. The record must therefore
+    be written before any later request is carried out.
     """
 
     given: bool

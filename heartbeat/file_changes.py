@@ -11,10 +11,10 @@ from ipc.text.config_file_errors import Severity
 
 
 class AddNode(msgspec.Struct, frozen=True, tag=True):
-    """Add a node to ha.cf.
+    """A request to add a node to ha.cf.
 
-    `addresses` holds its (device, address) pair for each unicast link. If a member calls the interface by another name,
-    it chooses the interface whose existing peers have the most similar addresses.
+    `addresses` holds the new node's (interface, address) pair for each unicast link. A member whose interfaces are
+    named differently uses the link whose existing addresses are closest to the new address.
     """
 
     node: str
@@ -53,21 +53,24 @@ class AddKey(msgspec.Struct, frozen=True, tag=True):
 
 
 class SealWith(msgspec.Struct, frozen=True, tag=True):
-    """Use this key for outgoing messages from now on."""
+    """A request to make an existing key in authkeys the active one, which authenticates outgoing messages."""
 
     number: int
 
 
 class DropKeys(msgspec.Struct, frozen=True, tag=True):
-    """Remove all keys except `but`, which must be the active key on all nodes."""
+    """A request to remove all keys from authkeys except one.
+
+    The field `but` is the number of the key to keep. It must already be the active key on all nodes.
+    """
 
     but: int
 
 
 class SetTimes(msgspec.Struct, frozen=True, tag=True):
-    """Apply a new keepalive and deadtime immediately.
+    """A request to apply a new keepalive and deadtime immediately.
 
-    Send this only to members that support it, which they show by reporting `NodeNow.times`.
+    Older releases do not support it, so send it only to members whose status includes `NodeNow.times`.
     """
 
     keepalive_ms: int
@@ -75,18 +78,18 @@ class SetTimes(msgspec.Struct, frozen=True, tag=True):
 
 
 class MeasureTimes(msgspec.Struct, frozen=True, tag=True):
-    """Enable or disable latency measurements.
+    """A request to enable or disable latency measurements.
 
-    Send this only to members that support it, which they show by reporting `NodeNow.times`.
+    Older releases do not support it, so send it only to members whose status includes `NodeNow.times`.
     """
 
     on: bool
 
 
 class PutRingFiles(msgspec.Struct, frozen=True, tag=True):
-    """Replace corosync.conf without reloading Corosync.
+    """A request to replace corosync.conf, without reloading Corosync.
 
-    On Corosync, this takes the place of AddNode, RemoveNode, MoveAddress and SetTimes.
+    Clusters on Corosync use it instead of the requests that edit ha.cf (AddNode, RemoveNode, MoveAddress and SetTimes).
     """
 
     conf: bytes
@@ -126,7 +129,10 @@ class TimesNow(msgspec.Struct, frozen=True):
 
 
 class KeyShown(msgspec.Struct, frozen=True):
-    """The public description of a key. `mark` is a fingerprint of its secret."""
+    """A description of one key in authkeys that does not reveal its secret.
+
+    The field `mark` is a fingerprint of the secret.
+    """
 
     number: int
     method: str
@@ -268,7 +274,9 @@ class NodeNow(msgspec.Struct, frozen=True):
 
 
 class Setting(msgspec.Struct, frozen=True):
-    """The active value and the file value of an ha.cf directive that must be identical on all nodes."""
+    """An ha.cf directive that must be identical on all nodes, with the value that the daemon is using and the value now
+    in the file.
+    """
 
     name: str
     in_force: str
@@ -311,9 +319,9 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
 
     @property
     def running_keys(self) -> Keys | None:
-        """Return the keys that the node uses now, or None if they are unknown.
+        """Return the authentication keys that the node is using, or None if they are unknown.
 
-        A node with an earlier release reports only the keys in its file, which are known to be in use only if no file
-        has changed.
+        Older releases report only the keys in their authkeys file. Those keys are returned only if the node's
+        configuration files have not changed since it loaded them.
         """
         return self.keys_in_force or (None if self.changes else self.keys)

@@ -27,7 +27,10 @@ def is_ipv6(word: str) -> bool:
 
 
 def is_link_local(word: str) -> bool:
-    """Return whether `word` is an IPv6 link-local address, which requires a zone."""
+    """Return whether `word` is an IPv6 link-local address.
+
+    Such an address is usable only together with an interface, as in `fe80::1%eth0`.
+    """
     return isinstance(address := parsed(word), IPv6Address) and address.is_link_local
 
 
@@ -47,7 +50,7 @@ def zone_of(word: str) -> str:
 
 
 def on_device(address: str, device: str) -> str:
-    """Append `device` as the zone if the address is link-local."""
+    """Append the interface to an IPv6 link-local address, as in `fe80::1%eth0`. Return any other address unchanged."""
     return f"{without_zone(address)}%{device}" if is_link_local(address) else address
 
 
@@ -104,10 +107,10 @@ class OwnAddress:
 def best_local_ipv6_addresses(
     own: Sequence[OwnAddress], device: str, named: Iterable[str], *, is_routed: bool
 ) -> list[str]:
-    """Return the best local IPv6 addresses for a link, or an empty list if none is usable yet.
+    """Return the best local IPv6 addresses for a cluster link, or an empty list if none is usable yet.
 
-    `named` contains the addresses in ha.cf, which may include this node's. `is_routed` means that a link-local address
-    may not reach all peers.
+    `named` contains the addresses in ha.cf, which may include this node's. Set `is_routed` if some peers may be behind
+    a router, where a link-local address cannot reach them.
     """
     named = tuple(named)
     if meant := [each for address in named for each in own if each.matches(address, device)]:

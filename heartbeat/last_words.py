@@ -40,7 +40,7 @@ Transport = Callable[[bytes], None]
 
 
 def main(arguments: list[str], voice: Transport | None = None) -> None:
-    """Wait for the heartbeat daemon to exit, and send the crash announcements unless it exited cleanly."""
+    """Wait for the heartbeat daemon to exit. If it crashed, notify the other nodes."""
     follow_rotation()
     directories = NodeDirectories.from_environment()
 
@@ -65,8 +65,8 @@ def await_end(
 ) -> CrashAnnouncementPlan | None:
     """Wait for the heartbeat daemon to exit.
 
-    If it crashed, return the last messages that it prepared for its peers. Return None if it exited cleanly or prepared
-    none.
+    If it crashed, return the crash notices that it had prepared in advance for its peers. Return None if it exited
+    cleanly or had prepared none.
     """
     newest = None
     while True:
@@ -133,7 +133,9 @@ class CrashAnnouncer:
         return remains == "empty"
 
     def _wait(self, pause_ms: int) -> Remains:
-        """Wait up to `pause_ms` for the resource stops to finish, and return their state."""
+        """Wait up to `pause_ms` for this node's resources to stop after a daemon crash, and return how far the stopping
+        has got.
+        """
         until = boot_clock() + pause_ms
         while (remains := self._resources.poll()) == "emptying" and (left := until - boot_clock()) > 0:
             time.sleep(min(left, POLL_MS) / 1000)

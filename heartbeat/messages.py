@@ -75,10 +75,11 @@ class Quorum(msgspec.Struct, frozen=True):
     lack a change that the other half of the nodes has acknowledged."""
 
     def allows_writes(self, confirmed_in: int) -> bool:
-        """Return whether this partition may change the configuration without force.
+        """Return whether this partition may change the configuration without --force.
 
-        `confirmed_in` is the number of the membership view in which a DC last confirmed the CIB. It must be at least
-        `history_since`.
+        Besides quorum that permits writes, this needs a CIB that is known to be recent. `confirmed_in` is the number of
+        the last membership in which a DC confirmed the CIB. If it is lower than `history_since`, the CIB may lack
+        another partition's changes, and the result is False.
         """
         return self.config_writes and confirmed_in >= self.history_since
 
@@ -147,7 +148,11 @@ class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
 
 
 def unheard(node: str, deaf: Iterable[Deaf]) -> str:
-    """Describe the partial network failures that involve a lost node, or return an empty string if none is known."""
+    """Describe which nodes stopped receiving heartbeats from a lost node, or the reverse, as in "a received no
+    heartbeats from b".
+
+    Return "" if no such failure is known.
+    """
     speakers: dict[str, set[str]] = {}
     for listener, speaker in deaf:
         if node in (listener, speaker):
@@ -204,10 +209,11 @@ class LongPause(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
-    """The nodes that are still stopping their resources after their heartbeat daemon died.
+    """Tells the controller which nodes are still stopping their resources after their heartbeat daemon died.
 
-    Sent on every change. Without fencing, no resource may start until the list is empty. A node is listed before it is
-    removed from the membership, and stays listed only while it keeps reporting that it is stopping resources.
+    It is sent whenever the list changes. In a cluster without fencing, no resource may start until the list is empty. A
+    node is added before it drops out of the membership, and is removed when it no longer reports that it is stopping
+    resources.
     """
 
     nodes: tuple[str, ...]
@@ -216,9 +222,9 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
 
 
 class SelfReset(msgspec.Struct, frozen=True):
-    """A node's guarantee that its watchdog resets it if its peers may have declared it lost.
+    """A node's guarantee that it will reboot itself by watchdog whenever its peers may have declared it lost.
 
-    It applies to one run (incarnation) of the node.
+    The guarantee covers only one run (incarnation) of the node.
     """
 
     name: str
@@ -307,11 +313,11 @@ class NodeList(msgspec.Struct, frozen=True, tag=True):
 
 
 class KnownDown(msgspec.Struct, frozen=True, tag=True):
-    """Tells the heartbeat daemon that a node was fenced. Generation 0 means a run of that node from before this
-    controller started.
+    """A message from the controller that tells the heartbeat daemon that a node was fenced.
 
-    The daemon remembers this in case the controller restarts, because the CIB status exists only in the controllers'
-    memory. If a partition's only controller crashed, the node would otherwise be fenced again, possibly while it boots.
+    The daemon keeps this fact for a restarted controller, because the CIB status exists only in the controllers'
+    memory. Otherwise, a crash of a partition's only controller would get the node fenced again, possibly while it
+    boots. `generation` identifies which run of the node was fenced; 0 means a run from before this controller started.
     """
 
     name: str
@@ -387,9 +393,9 @@ class Status(msgspec.Struct, frozen=True, tag=True):
 
 
 def why_no_commands(status: Status | None) -> str:
-    """Return why remote commands cannot use a node's links, or an empty string if they can.
+    """Return the reason why commands cannot be sent to other nodes over the cluster's own links, or "" if they can.
 
-    `status` is None if the node's heartbeat daemon did not respond.
+    Pass None as `status` if the heartbeat daemon did not respond.
     """
     return {
         "on": "",

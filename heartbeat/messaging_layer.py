@@ -103,7 +103,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @property
     @abstractmethod
     def quorum(self) -> Quorum:
-        """The quorum state of the current view."""
+        """The quorum state of the current cluster membership."""
 
     @property
     @abstractmethod
@@ -113,7 +113,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @property
     @abstractmethod
     def _voters(self) -> tuple[str, ...]:
-        """The nodes with a vote."""
+        """The nodes that count towards quorum."""
 
     @abstractmethod
     def _members_states(self) -> list[tuple[Member, PeerState]]:
@@ -121,7 +121,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @abstractmethod
     def _on_incarnation_started(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Start communicating with the peers under a new generation number, after a start or a long stall."""
+        """Start communicating with the peers as a fresh run (incarnation) of this node.
+
+        This happens after the daemon starts, and after a long stall.
+        """
 
     @abstractmethod
     def _readiness_changed(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
@@ -129,13 +132,16 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @abstractmethod
     def _announce_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Send the leave announcement, and exit afterwards."""
+        """Tell the peers that this node is leaving the cluster cleanly, and then make the daemon exit."""
 
     # state that the I/O shell reads
 
     @property
     def me(self) -> Member | None:
-        """This node's name and generation number, or None until the new generation number has been saved to disk."""
+        """This node's name and the generation number that identifies its current run.
+
+        It is None until that number has been saved to disk.
+        """
         return self._me if self._lifecycle in (Lifecycle.LIVING, Lifecycle.LEAVING) else None
 
     @property
@@ -149,12 +155,18 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return self._promise.given
 
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
-        """Return whether the watchdog may be fed. It must not be fed once the peers may be waiting for a reset."""
+        """Return whether the watchdog may be fed.
+
+        Feeding must stop once the peers may have declared this node lost, because they then count on the watchdog to
+        reset it.
+        """
         return self._promise.may_feed(self._voters, self._departed.known_down(self.view), now)
 
     @property
     def takeover_ms(self) -> int:
-        """How long after this node falls silent the others take over if fencing is off."""
+        """How long the other nodes wait before taking over this node's resources after it stops responding, if fencing
+        is disabled.
+        """
         return self._settings.deadtime_ms + self._settings.stop_grace_ms
 
     @property
@@ -170,7 +182,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return self._promise.timeout_due(self._relying())
 
     def watchdog_set(self, timeout_ms: int, *, offered_ms: int = 0) -> None:
-        """Record the watchdog's timeout. `offered_ms` is the device's alternative to an unsupported requested value."""
+        """Record the timeout that is now set on the watchdog device.
+
+        If the device rejected the requested timeout, `offered_ms` is a value that it supports, and the node starts
+        switching to that value.
+        """
         self._promise.armed(timeout_ms)
         self._promise.switch_to(offered_ms)
 
@@ -229,10 +245,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [*effects, *self._activate_if_ready(now)] if self._lifecycle is Lifecycle.BEGINNING else effects
 
     def _activate_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Start communicating under the new generation number, once it is on disk and any crash announcer has finished.
+        """Start sending packets to the peers once two conditions are met.
 
-        The wait is needed because, after the first new packet, the peers reject further messages about the previous
-        daemon's crash.
+        The new generation number, which identifies this run of the node, must be on disk. Also, if the previous daemon
+        crashed, the helper process that reports the crash must have finished, because the peers reject its messages
+        once they have heard from the new daemon.
         """
         generation = self._promises.synced.generation
         if self._predecessor_alive or generation < self._promises.asked.generation:
@@ -348,9 +365,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [*self._draining.installed(view)]
 
     def _notify_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Send a new membership to the executor and then to the controller.
+        """Send a new cluster membership to the executor (lrmd) first, and then to the controller.
 
-        In the opposite order, the executor could reject the controller's first request.
+        Otherwise the executor could reject the controller's first request for belonging to a membership that it does
+        not know yet.
         """
         view = message.view
         company = self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
@@ -363,11 +381,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason)), *company]
 
     def _notify_changes(self, now: Milliseconds) -> list[LayerEffect]:
-        """Notify the controller of changes in its peers. This runs after each event.
+        """Tell the local controller what has changed on the peers.
 
-        The changes cover the other controllers' states, the nodes that are stopping their resources after a crash, and
-        the nodes that self-fence by watchdog. The controller must learn that a node is still stopping resources before
-        it gets a membership without that node.
+        This runs after each event. It reports the other controllers' states, the nodes that are stopping their
+        resources after a crash, and the nodes that self-fence by watchdog. A crashed node must be reported before it
+        drops out of the membership, or the controller could start its resources elsewhere too early.
         """
         if self._lifecycle is Lifecycle.OVER:
             return []

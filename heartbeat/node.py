@@ -90,9 +90,9 @@ GOODBYE_TIMER = "node.goodbye"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
-    """The native stack's state machine for membership and messaging.
+    """The native cluster stack's state machine for membership and messaging.
 
-    It performs no I/O, but returns effects for the daemon or the simulator to perform.
+    It performs no I/O itself. It returns I/O requests (effects), which the daemon or the simulator carries out.
     """
 
     def __init__(
@@ -107,8 +107,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     ) -> None:
         """Create the membership state machine from the configuration and the node's saved state.
 
-        The configured `nodes` are the voters until `saved` contains a voter list. `settings` is passed to the
-        controller. `message_max` limits controller messages, in bytes. `ties` configures the two-node tiebreakers.
+        Quorum is computed from the list of voting nodes in `saved` or, if there is none yet, from `nodes`. `settings`
+        is passed on to the controller. `message_max` is the maximum size of a controller message, in bytes. `ties`
+        configures the tiebreakers of a two-node cluster.
         """
         super().__init__(name, settings, saved, ResetPromise(name, timing.keepalive_ms, timing.deadtime_ms))
         self._message_max = message_max
@@ -132,12 +133,12 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     @property
     def crash_announcements_supported(self) -> bool:
-        """Whether all known peers support crash announcements."""
+        """Whether all known peers understand the messages that a helper process sends when this daemon crashes."""
         return self._detector.all_understand(UNDERSTANDS_LAST_WORDS)
 
     @property
     def echo_understood(self) -> bool:
-        """Whether all known peers support `Echo` packets."""
+        """Whether all known peers support the `Echo` packets that measure round-trip time."""
         return self._detector.all_understand(UNDERSTANDS_ECHO)
 
     @property
@@ -157,14 +158,15 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     @property
     def quorum(self) -> Quorum:
-        """The quorum state of the current view."""
+        """The quorum state of the current cluster membership."""
         return self._quorum_state.result
 
     @property
     def arbiter_stance(self) -> int:
-        """Whether this node relies on the two-node arbiter, as a mode number.
+        """A code for whether this node needs the arbiter's vote for quorum in a two-node cluster.
 
-        A return to relying on it counts only once the peer has acknowledged the change.
+        After the node switches back to using the arbiter, the old code is returned until the peer has acknowledged the
+        switch.
         """
         return self._quorum_state.agreed_stance
 
@@ -182,7 +184,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     # event handling
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Handle one event and return the effects to perform, in order."""
+        """Update the membership state for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
         if self._lifecycle is Lifecycle.OVER:
             return []
         return [*self._dispatch(event, now), *self._notify_changes(now), *self._announce(now)]
@@ -293,9 +298,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return [*withdrawal, *self._send_leave_announcement(now)]
 
     def _send_leave_announcement(self, now: Milliseconds) -> list[Effect]:
-        """Send the next leave announcement, or exit after the last one.
+        """Tell the peers that this node is leaving cleanly or, after enough repetitions, make the daemon exit.
 
-        It is repeated because the peers would wait for deadtime if a single datagram were lost.
+        The message is sent several times, because a peer that missed it would have to wait for deadtime.
         """
         if self._lifecycle is not Lifecycle.LEAVING:
             return []
@@ -334,9 +339,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return beat
 
     def _acknowledgements(self, now: Milliseconds) -> tuple[int, ...]:
-        """Return the number of the latest heartbeat from each reachable peer, to acknowledge in this node's heartbeat.
+        """Return the acknowledgements to include in this node's next heartbeat: the latest heartbeat sequence number
+        received from each reachable peer.
 
-        The number is 0 for a peer that may be excluded from the membership.
+        A peer that may be about to be dropped from the membership gets 0, meaning no acknowledgement.
         """
         heard = self._detector.heard
         asked = self._promise.wanted or self._quorum_state.needs_answers
@@ -374,7 +380,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return self._membership_effects(self._membership.packet(packet, now), now)
 
     def _on_own_name(self, sender: Member) -> list[Effect]:
-        """Handle a packet with this node's name. Ignore looped-back packets, and log an error for a duplicate name."""
+        """Handle a received packet whose sender has this node's name.
+
+        Ignore it if it is this node's own packet, looped back. Otherwise log an error, because two machines are using
+        the same name.
+        """
         if sender.generation <= self._me.generation or sender in self._noted:
             return []
         self._noted.add(sender)
@@ -405,9 +415,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _on_crash_announcement(self, word: LastWord, now: Milliseconds) -> list[Effect]:
         """Handle a message that a peer's heartbeat daemon has crashed.
 
-        If fencing is disabled and the peer has stopped all its resources, it is declared lost immediately. With fencing
-        it is not, because fencing takes time and could hit the node after its daemon has restarted. Nor is it while it
-        is still stopping resources, because another member may have missed the message that says so.
+        Declare the peer lost at once, without waiting for deadtime, only if fencing is disabled and the peer has
+        stopped all its resources. With fencing enabled, acting early could fence the peer after its daemon has
+        restarted. While the peer is still stopping resources, acting early is unsafe because another member may not
+        know that they are still running.
         """
         if self._detector.is_superseded(word.sender):
             return []
@@ -470,7 +481,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     # reconfiguration
 
     def _reconfigured(self, event: Reconfigured, now: Milliseconds) -> list[Effect]:
-        """Apply a reloaded ha.cf. Its node list defines the voters only until the cluster first has a majority."""
+        """Apply a reloaded ha.cf.
+
+        Its node list is used for quorum only until the cluster first has a majority. After that, the saved list of
+        voting nodes applies.
+        """
         self._configured = event.nodes
         if event.pings is not None:
             self._quorum_state.set_pings_configured(event.pings)

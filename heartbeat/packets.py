@@ -168,7 +168,10 @@ Remains = Literal["emptying", "empty", "failed"]
 
 
 class LastWord(msgspec.Struct, frozen=True, tag="l", array_like=True):
-    """A crash announcement, sent by a helper after the heartbeat daemon died. It does not count as a heartbeat."""
+    """A packet that tells the peers that a node's heartbeat daemon has died.
+
+    A helper process on that node sends it. It does not count as a heartbeat.
+    """
 
     sender: Member
     remains: Remains
@@ -191,7 +194,10 @@ SizeWish = Literal["whole", "steps", "steps now"]
 
 
 class SizeReport(msgspec.Struct, frozen=True, tag="t", array_like=True):
-    """A small packet that ends a round of MTU probes and carries the sender's own results."""
+    """A small packet that ends a round of MTU probes.
+
+    It also tells the peers which of their probes reached the sender.
+    """
 
     sender: Member
     whole: int
@@ -216,7 +222,11 @@ class Echo(msgspec.Struct, frozen=True, tag="e", array_like=True):
 
 
 class OtherEngine(msgspec.Struct, frozen=True, tag="o", array_like=True):
-    """The reply to a heartbeat that reached a node which uses the other cluster stack. It is not a heartbeat itself."""
+    """A packet that tells a heartbeat's sender that the receiving node uses a different cluster stack (Corosync instead
+    of the native one).
+
+    It does not count as a heartbeat.
+    """
 
     sender: Member
     to: Member

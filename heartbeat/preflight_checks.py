@@ -138,10 +138,10 @@ def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> li
 
 
 def _unwritable_logs(config: HaConfig, made: Path) -> dict[str, str]:
-    """Return, for each log directive, the reason why its file is not writable. This never prevents a start.
+    """Check the log files named in ha.cf, and return the reason for each directive whose file cannot be written.
 
-    `made` is the default log directory, which is created at startup. Other directories are not created, because they
-    may belong to an unmounted filesystem.
+    These problems never prevent a start. `made` is the default log directory, which may be missing because it is
+    created at startup. No other directory is created, because it could belong to a filesystem that is not mounted.
     """
     unfit = {}
     for name, value in (("logfile", config.logfile), ("debugfile", config.debugfile)):

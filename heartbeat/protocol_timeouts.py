@@ -25,26 +25,34 @@ class Timing:
 
     @property
     def resend_ms(self) -> int:
-        """The interval at which a coordinator resends its proposal to members that have not replied."""
+        """The interval at which a node that has proposed a new membership resends the proposal to members that have not
+        replied.
+        """
         return max(10, min(100, self.keepalive_ms // 4))
 
     @property
     def round_ms(self) -> int:
-        """The timeout of one round of voting on a new membership view.
+        """The timeout for one round of voting on a new cluster membership.
 
-        Two rounds fit into deadtime, after which a node leaves a view that could not be replaced.
+        It is short enough for two rounds to fit into deadtime. If no new membership is agreed by then, the node gives
+        up its outdated one.
         """
         return max(3 * self.resend_ms, min(2 * self.keepalive_ms, 2000, self.deadtime_ms // 3))
 
     @property
     def takeover_ms(self) -> int:
-        """How long a node waits for each higher-ranked node to propose a view before proposing it itself."""
+        """How long a node waits for a higher-ranked node to propose a new membership before it makes the proposal
+        itself.
+
+        The wait is multiplied by the number of higher-ranked nodes.
+        """
         return max(20, min(500, self.keepalive_ms))
 
     @property
     def settle_ms(self) -> int:
-        """How long after a membership change the lists of reachable peers in the members' heartbeats may still be
-        outdated.
+        """The time that heartbeats need to catch up with a membership change.
+
+        Each heartbeat lists the peers that its sender can reach, and during this time those lists may be outdated.
         """
         return 2 * self.keepalive_ms
 
@@ -57,17 +65,18 @@ class Timing:
         return max(least, min(20 * (peers - FEW_PEERS), self.keepalive_ms))
 
     def loss_ms(self, peers: int) -> int:
-        """Return how long to delay announcing a lost peer.
+        """Return how long to wait before telling the other nodes that a peer has been lost.
 
-        The coordinator usually detects the loss and proposes a view within this time, which makes announcements from
-        all other nodes unnecessary.
+        The node that coordinates membership changes usually detects the loss itself within this time, so the message is
+        rarely needed.
         """
         return 2 * self.read_delay_ms(peers)
 
     def search_interval_ms(self, peers: int) -> int:
-        """Return the minimum interval between recalculations of the best possible membership.
+        """Return the minimum interval between searches for the best set of mutually reachable nodes to form a
+        membership.
 
-        The delay lets one calculation cover simultaneous updates from many peers.
+        The delay lets one search cover updates from many peers.
         """
         return min(self.resend_ms, max(0, peers - FEW_PEERS) // 2)
 

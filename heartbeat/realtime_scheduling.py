@@ -64,7 +64,10 @@ def set_realtime_priority(priority: int) -> str:
 
 
 def _lock_memory() -> str:
-    """Lock each page into memory on first use. Return an error message, or an empty string on success."""
+    """Prevent this process from being swapped out, by locking each memory page when it is first used.
+
+    Return an error message, or "" on success.
+    """
     soft, _ = resource.getrlimit(resource.RLIMIT_MEMLOCK)
     if os.geteuid() != 0 and soft != resource.RLIM_INFINITY:
         return f"the limit is {soft} bytes"  # allocations beyond the limit would fail

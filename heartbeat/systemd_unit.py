@@ -50,10 +50,10 @@ class Unit:
 
 
 def manages_node(directories: NodeDirectories, *, otherwise: bool) -> bool:
-    """Return whether the daemon should be started through systemd.
+    """Return whether the heartbeat daemon should be started through systemd.
 
-    This requires Pacekeeper's unit and default settings. `otherwise` is true if a command-line option overrides a
-    setting of the unit.
+    This is so only if Pacekeeper's unit is installed and the node uses the default settings. Pass `otherwise=True` if a
+    command-line option overrides one of those settings.
     """
     own = any(name.startswith("PACEKEEPER_") for name in os.environ)
     if (
@@ -122,7 +122,7 @@ def is_shutting_down() -> bool:
 
 
 def extend_timeout(seconds: float) -> None:
-    """Extend systemd's timeout for the current unit command to at least `seconds` from now."""
+    """Ask systemd to allow the unit's current start or stop at least `seconds` more before it times out."""
     notify(os.environ.get("NOTIFY_SOCKET", ""), f"EXTEND_TIMEOUT_USEC={round(seconds * 1e6)}")
 
 

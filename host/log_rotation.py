@@ -32,9 +32,10 @@ def reopen_logs(directories: NodeDirectories) -> None:
 
 
 def _reopen_on_member(directories: NodeDirectories) -> None:
-    """Make the local heartbeat daemon reopen its logs, by requesting a dry-run reload that applies no changes.
+    """Make the local heartbeat daemon reopen its logs.
 
-    A dedicated request would not work after a package upgrade, when the running daemon is older than this code.
+    This uses a dry run of a configuration reload, which reopens the logs as a side effect. Unlike a dedicated request,
+    it also works with an older daemon that is still running after a package upgrade.
     """
     was_running = running_status(directories) is not None
     try:

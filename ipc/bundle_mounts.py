@@ -13,5 +13,9 @@ REPLICATION = "_REPL_INFO"
 
 
 def mount_options(container: str, directory: str = USUAL_DIRECTORY, agents: str = USUAL_AGENTS) -> str:
-    """Return the volume options for `podman run` or `docker run`. The executor substitutes its own directories."""
+    """Return the `-v` options for `podman run` or `docker run` that mount Pacekeeper's per-container directory and the
+    host's agents in a bundle.
+
+    The executor later replaces the default host paths with those of its node.
+    """
     return f" -v {directory}/{container}:{INSIDE}:ro,Z -v {agents}:{HOSTS_AGENTS}:ro"

@@ -19,7 +19,7 @@ STRETCH_MAX = 4
 class PauseAwareTimeout:
     """A timeout that does not count time during which the machine or process was paused.
 
-    It is counted down in steps by one named timer.
+    It runs as a series of short timers, so that a pause shows up as a timer that fires late.
     """
 
     def __init__(self, timer: str, limit_ms: int, since: Milliseconds) -> None:
@@ -29,14 +29,15 @@ class PauseAwareTimeout:
         self._due: int = since
 
     def step(self, now: Milliseconds) -> SetTimer:
-        """Return the `SetTimer` effect for the next step of the timeout's countdown."""
+        """Return a request to set the next of the short timers that make up this timeout."""
         self._due = max(now, min(now + self._step_ms, self._ends_at))
         return SetTimer(self._timer, Milliseconds(self._due))
 
     def fired(self, now: Milliseconds, starved_ms: int = 0) -> SetTimer | None:
-        """Handle the timer and return the next step, or None if the timeout has expired.
+        """Handle the expiry of one of the short timers that make up this timeout.
 
-        `starved_ms` is how long the watched process waited for a CPU during this step.
+        Return the next timer to set, or None if the whole timeout has expired. `starved_ms` is how long the monitored
+        process waited for a CPU since the last timer.
         """
         late_ms = now - self._due
         not_counted = min(starved_ms, self._step_ms - self._step_ms // STRETCH_MAX)

@@ -6,7 +6,10 @@ import msgspec
 
 
 class Topic(msgspec.Struct, frozen=True):
-    """The machine-readable subject of a status notice. Logic uses this instead of the notice's text."""
+    """A code that identifies what a notice in the cluster status is about.
+
+    Programs check this code instead of parsing the notice's text.
+    """
 
     code: str = "other"
     subjects: tuple[str, ...] = ()

@@ -24,10 +24,11 @@ class Attach(msgspec.Struct, frozen=True, tag=True):
 
 
 class ViewState(msgspec.Struct, frozen=True, tag=True):
-    """The supervisor's message to lrmd with the number of the current membership view, or 0 if there is none.
+    """A message from the heartbeat daemon that tells lrmd the sequence number of the current cluster membership.
 
-    It is sent after `Attach` and on every change. lrmd rejects all action requests while the number is 0. It also
-    rejects requests from an earlier view or DC term.
+    The number is 0 if this node is not a member. The message is sent when lrmd connects and on every change. lrmd
+    rejects all resource actions while the number is 0. It also rejects actions that were requested under an earlier
+    membership or an earlier DC.
     """
 
     number: int
@@ -40,11 +41,11 @@ class ViewState(msgspec.Struct, frozen=True, tag=True):
 
 
 class ExecutorState(msgspec.Struct, frozen=True, tag=True):
-    """The executor's report to the supervisor, sent after `Attach` and on every change.
+    """lrmd's status report to the heartbeat daemon, sent on connecting and on every change.
 
-    `empty` means that no resource is active and no operation is in flight, apart from resources deliberately left
-    running. `settled` means that all leftover resources are known and will be probed. A restarted node joins only if
-    one of them is true.
+    `empty` means that no resource is active and no operation is running, apart from resources deliberately left
+    running. `settled` means that all resources left from an earlier run are known and will be probed. A restarted node
+    joins the cluster only when `empty` or `settled` is true.
     """
 
     empty: bool

@@ -6,14 +6,18 @@ from ipc.time_units import Milliseconds
 
 
 class SetTimer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send `TimerFired(name)` at `at` (monotonic milliseconds); replaces a timer of the same name."""
+    """A state machine's request to set a timer.
+
+    At the time `at`, in monotonic milliseconds, the state machine receives the event `TimerFired(name)`. Any existing
+    timer with the same name is replaced.
+    """
 
     name: str
     at: Milliseconds
 
 
 class CancelTimer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: cancel the named timer, if it is set."""
+    """A state machine's request to cancel the named timer. It has no effect if that timer is not set."""
 
     name: str
 

@@ -59,9 +59,9 @@ def is_probe(operation: Operation) -> bool:
 
 
 def announces_migration(operation: Operation) -> bool:
-    """Return whether this is the target node's probe before a live migration.
+    """Return whether an operation is the probe that the target node runs before a live migration.
 
-    After it, the resource can arrive on this node without any local operation.
+    From then on, the resource may become active on this node without a local start operation.
     """
     target = operation.meta.get("CRM_meta_migrate_target")
     return is_probe(operation) and target is not None and target == operation.meta.get("CRM_meta_on_node")

@@ -27,10 +27,12 @@ _NOT_FOR_DEVICES = frozenset({"provides", "crm_feature_set", "stonith-timeout", 
 
 
 def base_environment(environ: Mapping[str, str], directories: NodeDirectories, commands: Path) -> dict[str, str]:
-    """Return the environment common to all agents: the executor's own, without Python and loader variables.
+    """Return the environment common to all agents.
 
-    PATH starts with `commands`, which contains only Pacekeeper's commands, so that agents find `crm_attribute` but not
-    the virtual environment's python. HA_SBIN_DIR names the same directory, because agents also call tools through it.
+    It is the executor's environment without the variables for Python and the dynamic loader. `commands` is a directory
+    that contains only Pacekeeper's commands. It is put first in PATH, so that agents find `crm_attribute` but not
+    Pacekeeper's private Python. HA_SBIN_DIR is set to the same directory, because agents also locate tools through that
+    variable.
     """
     kept = {
         name: value

@@ -53,7 +53,10 @@ def _messages(text: str) -> Iterator[str]:
 
 
 def _secret_values(operation: Operation, traits: AgentTraits | None) -> list[str]:
-    """Return the secrets in the parameters, longest first, so that one that contains another is masked completely."""
+    """Return the secret values among an operation's parameters, for masking in its output.
+
+    They are sorted longest first, so that a secret that contains a shorter one is still masked completely.
+    """
     private = set(traits.private_parameters if traits else ()) - {"user"}  # private only for Pacemaker's digests
     found: list[str] = []
     for name, value in operation.parameters.items():

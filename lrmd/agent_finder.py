@@ -54,9 +54,10 @@ class AgentFinder:
         provide_state_directory(self.base)
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """Return the command for an operation, or its result if no process is needed.
+        """Return the command that performs a resource operation.
 
-        Raise `AgentNotFound` or `SecretMissing` if it cannot run.
+        If no process needs to run, return the operation's result directly. Raise `AgentNotFound` or `SecretMissing` if
+        the operation cannot run.
         """
         if MARK in operation.parameters.values():
             operation = self.with_secrets(operation)
@@ -82,7 +83,11 @@ class AgentFinder:
         return msgspec.structs.replace(operation, parameters=parameters)
 
     def find(self, standard: str, provider: str) -> tuple[AgentName, ...]:
-        """Return the installed agents, sorted. An empty filter matches everything except the provider `pacekeeper`."""
+        """Return the sorted list of installed agents of the class `standard` and the given `provider`.
+
+        An empty argument matches all. However, agents of the provider `pacekeeper` are listed only if that provider is
+        named.
+        """
         asked = [standard] if standard else [name for name in RUN if name != _ALIAS]
         names = {name for each in asked if each in self._classes for name in self._classes[each].find(provider)}
         return tuple(sorted(name for name in names if provider in ("", name.provider)))

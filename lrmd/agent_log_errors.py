@@ -34,9 +34,9 @@ def logged_reason(log: str, pid: int, operation: Operation, exit_code: int, *, t
 
 
 def logged_problems(log: str, pid: int) -> str:
-    """Return the warnings and errors that an agent's process logged.
+    """Return the warnings and errors that the agent process `pid` wrote to the log.
 
-    Service output that was joined into one log line is split into its original lines.
+    If the agent logged a service's multi-line output as one line, split it into the original lines.
     """
     return _STAMP.sub("\n", b"\n".join(_messages(log, pid, b"WARNING|ERROR|CRIT")).decode(errors="replace"))
 

@@ -99,11 +99,12 @@ class _Process:
 
 
 class AgentProcesses:
-    """Manages the worker process and the pipes of all running agents.
+    """Runs agents through a separate worker process and collects their output.
 
-    `on_begun(run_id, pid)` is called while the new process is still blocked. The agent runs after it returns.
-    `on_ended` receives the exit status. If the status is unavailable, for example because the worker died,
-    `on_lost(run_id, pid, reason)` is called instead. A pid of 0 means that the agent never ran.
+    It reports progress through three callbacks. `on_begun(run_id, pid)` is called when the agent's process exists, and
+    the agent starts only after the callback returns. `on_ended` receives the exit status. `on_lost(run_id, pid,
+    reason)` is called instead if the status is unknown, for example because the worker died. A pid of 0 means that the
+    agent never ran.
     """
 
     def __init__(
@@ -123,7 +124,11 @@ class AgentProcesses:
         self._loop: asyncio.AbstractEventLoop | None = None
 
     def start_worker(self) -> None:
-        """Start the worker; may be called before the event loop runs, so that it warms up meanwhile."""
+        """Start the worker process that launches agents.
+
+        This may be called before the event loop runs, so that the worker initialises while the executor is still
+        starting.
+        """
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         ours.setblocking(False)
         # the path is handed over as it is, so that this works from a checkout and from an isolated (-I) installation
@@ -185,9 +190,11 @@ class AgentProcesses:
         self._send()
 
     def release_run(self, run_id: int, *, signalled: bool) -> None:
-        """Notify the worker process that the executor will send no more signals to this agent run.
+        """Tell the worker process that the executor has finished with an agent's process and will send it no more
+        signals.
 
-        The worker reuses the run's process for another agent call only if it was never `signalled`.
+        `signalled` says whether any signal was sent. If none was, the worker may reuse the process for another agent
+        call.
         """
         self._unsent.append((REQUEST.pack(SPOILT if signalled else FREE, run_id), []))
         self._send()
@@ -216,7 +223,7 @@ class AgentProcesses:
         return self._loop
 
     def _send(self) -> None:
-        """Send queued packets until the socket would block."""
+        """Send the queued requests to the worker process that launches agents, until the socket would block."""
         control = self._control
         if control is None:
             return
@@ -293,7 +300,11 @@ class AgentProcesses:
         )
 
     def _worker_died(self) -> None:
-        """Restart the worker. Start the agents that had not run yet again, and report the others as lost."""
+        """Restart the worker process that launches agents, after it has died.
+
+        Resubmit the agent calls that had not started yet. For those that had, report through `on_lost` that the result
+        is unknown.
+        """
         assert self._control is not None
         assert self._worker is not None
         loop = self._require_loop()
@@ -355,7 +366,10 @@ def _standard_input(launch: Launch) -> int:
 
 
 def _memory_file(name: str, content: bytes) -> int:
-    """Return a rewound in-memory file. Fence agent options contain passwords and must not reach a disk."""
+    """Return an in-memory file that contains `content` and is ready to be read from the start.
+
+    This keeps fence agent options, which contain passwords, off the disk.
+    """
     fd = os.memfd_create(name)
     try:
         view = memoryview(content)

@@ -49,10 +49,11 @@ class _PendingQuery:
 
 
 class ToolQueries:
-    """Tracks the agent runs that tools are waiting for.
+    """Tracks the agent actions that the executor runs for command-line tools, and sends the tools the results.
 
-    `begin` starts a run and its timeout, and returns a function that cancels the timeout. It may raise `OSError`. The
-    caller reports the outcome through `ended`, `lost` or `overdue`. `kill` terminates a run immediately.
+    It uses two callbacks. `begin` starts an agent with a timeout and returns a function that cancels the timeout, or
+    raises `OSError`. `kill` terminates an agent immediately. The executor reports each outcome by calling the method
+    `ended`, `lost` or `overdue`.
     """
 
     def __init__(
@@ -152,7 +153,7 @@ class ToolQueries:
             _answer(question.connection, _failed(question.request, reason, OperationStatus.TIMEOUT))
 
     def disconnected(self, connection: Connection) -> None:
-        """Kill the agents of a tool that has disconnected."""
+        """Kill the agent processes that were started for a command-line tool, because that tool has disconnected."""
         for run_id in [run_id for run_id, question in self._open.items() if question.connection is connection]:
             self._pop(run_id)
             self._kill(run_id)

@@ -20,9 +20,10 @@ _LINE_BYTES = 256
 
 
 def can_spawn_via_shell(wanted: AgentCommand) -> bool:
-    """Return whether a shell can execute the command without changing its behaviour.
+    """Return whether an agent can be started through a shell with the same result as starting it directly.
 
-    A shell drops variables with unusual names, and uses its own exit codes for programs that it cannot execute.
+    This is not always so: a shell drops environment variables with unusual names, and substitutes its own exit code if
+    it cannot execute the program.
     """
     if wanted.module or wanted.rights is not None or not all(_is_variable(name) for name in wanted.environment):
         return False
@@ -41,7 +42,10 @@ def _is_variable(name: str) -> bool:
 
 
 def begin(wanted: AgentCommand, standard: Sequence[int], gate: int) -> int:
-    """Spawn the agent in a new session, with `standard` as stdin, stdout and stderr, and return its pid."""
+    """Start an agent in a new session and return its pid.
+
+    `standard` holds the file descriptors for its stdin, stdout and stderr.
+    """
     return os.posix_spawn(
         SHELL,
         [SHELL, "-c", _WAIT, SHELL, *wanted.argv],

@@ -48,7 +48,7 @@ class ProcessRun:
 
 
 class ProcessRuns:
-    """Tracks the agent runs in flight. Each has exactly one timer from start to exit."""
+    """Tracks the running agent processes and enforces their timeouts. Each has exactly one timer from start to exit."""
 
     def __init__(self, kill_grace_ms: int, stuck_ms: int) -> None:
         self._kill_grace_ms = kill_grace_ms
@@ -67,10 +67,11 @@ class ProcessRuns:
         limit_from: Milliseconds | None = None,
         secrets_since: int = 0,
     ) -> tuple[int, list[Effect]]:
-        """Begin an agent run, and return its new id and the effects to perform.
+        """Begin one execution of an agent.
 
-        In order, they record the run in the run directory, spawn the agent and set its timeout. If an operation needs
-        several runs, the timeout of a later one is counted from `limit_from`.
+        Return its new run id and three requests that the caller must carry out in order: record the run on disk, spawn
+        the agent, and set its timer. If an operation executes several processes in turn, pass `limit_from` as the time
+        from which their timeout is counted.
         """
         run_id = self.next_run_id
         self.next_run_id += 1
@@ -83,15 +84,18 @@ class ProcessRuns:
         ]
 
     def adopt(self, run_id: int, operation: Operation, started: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """Track a run inherited from the previous executor, with the rest of its timeout."""
+        """Start tracking an agent process that was still running when the executor restarted.
+
+        It gets the remainder of its original timeout.
+        """
         self.next_run_id = max(self.next_run_id, run_id + 1)
         return [self._watch(run_id, operation, started, now)]
 
     def _watch(self, run_id: int, operation: Operation, since: Milliseconds, now: Milliseconds) -> SetTimer:
-        """Register a run and return its timer.
+        """Start tracking an agent process, and return the timer that enforces its timeout.
 
-        A resource agent's timeout excludes pauses of the machine. A fence agent has a fixed deadline, because other
-        nodes rely on it not acting later.
+        For a resource agent, time during which the machine is paused does not count. For a fence agent it does, because
+        other nodes assume that the agent cannot act after its deadline.
         """
         limit_ms = operation.timeout_ms or DEFAULT_TIMEOUT_MS
         patience = PauseAwareTimeout(_name(run_id), limit_ms, since) if operation.resource else None
@@ -99,15 +103,16 @@ class ProcessRuns:
         return patience.step(now) if patience else SetTimer(_name(run_id), Milliseconds(max(now, since + limit_ms)))
 
     def give_up(self, run_id: int, now: Milliseconds) -> list[Effect]:
-        """Kill a run immediately, without sending SIGTERM first."""
+        """Kill a running agent immediately with SIGKILL, without sending SIGTERM first."""
         run = self._runs[run_id]
         run.phase = KillPhase.KILLED
         return [SignalGroup(run_id, SIGKILL), SetTimer(_name(run_id), Milliseconds(now + self._stuck_ms))]
 
     def timer(self, name: str, now: Milliseconds) -> tuple[ProcessRun | None, list[Effect]]:
-        """Handle an agent run's timeout timer by escalating from SIGTERM to SIGKILL.
+        """Handle the timer of an agent that has timed out, by sending it SIGTERM first and SIGKILL the next time.
 
-        Return the run if it has survived SIGKILL (otherwise None), and the effects to perform.
+        Return two values: the agent's ProcessRun if it has survived even SIGKILL (otherwise None), and the requests
+        that the caller must carry out.
         """
         run = self._runs.get(int(name.removeprefix(_TIMER)))
         if run is None:

@@ -88,7 +88,10 @@ class _Call:
 
 
 def main(descriptor: int) -> None:
-    """Serve the executor whose socket is `descriptor` until it is gone, then wait for the agents."""
+    """Run the worker process that launches agents for the executor.
+
+    `descriptor` is the socket to the executor. After the executor disconnects, wait for the remaining agents to finish.
+    """
     follow_rotation()
     control = socket.socket(fileno=descriptor)
     # Agents and their daemons must not inherit the socket, because each side detects the other's death by EOF.
@@ -106,10 +109,10 @@ def main(descriptor: int) -> None:
 
 
 class AgentWorker:
-    """Starts, pools and reaps agent processes.
+    """Starts and reaps agent processes, and keeps a pool of them for reuse.
 
-    A pooled ("warm") process is reused only after the executor has released its previous agent call with a FREE
-    message. Until then, a signal for that call may still arrive.
+    A process is reused only after the executor has sent a FREE message for its previous call. Otherwise a late signal
+    meant for that call could hit the next one.
     """
 
     def __init__(self, control: socket.socket) -> None:
@@ -203,7 +206,10 @@ class AgentWorker:
             self._dispatch()
 
     def _start_program(self, call: _Call) -> bool:
-        """Spawn an external agent directly. Return False if a forked Python process must execute it instead."""
+        """Start an external agent program directly.
+
+        Return False if that is not possible, in which case the caller must fork a Python process to execute it.
+        """
         request, *standard, waits = call.for_agent
         wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
         if not agent_spawn.can_spawn_via_shell(wanted):
@@ -245,7 +251,9 @@ class AgentWorker:
     # warm processes
 
     def _pause_ms(self) -> int | None:
-        """Return the time until the pool must grow or shrink, or None to wait indefinitely."""
+        """Return the milliseconds until the pool of agent processes next needs to grow or shrink, or None if no such
+        change is scheduled.
+        """
         if not self._free:
             if not self._channels and self._waiting:
                 return 0
@@ -259,14 +267,17 @@ class AgentWorker:
         return max(0, math.ceil((until - time.monotonic()) * 1000))
 
     def _executor_is_caught_up(self) -> bool:
-        """Return whether the executor has read all replies. If it is the bottleneck, more processes would not help."""
+        """Return whether the executor has read all of this worker's replies.
+
+        If it has not, the executor is the bottleneck, and adding agent processes to the pool would not help.
+        """
         unread = fcntl.ioctl(self._control, termios.TIOCOUTQ, bytes(_INT.size))
         return _INT.unpack(unread) == (0,)
 
     def _retire_idle(self) -> None:
         """End the pooled agent processes that have been idle for too long.
 
-        The pool is a stack, so those idle longest come first.
+        The idle list is ordered with the longest-idle process first.
         """
         while len(self._free) > 1 and self._free[0].free_since + IDLE_S <= time.monotonic():
             self._retire(self._free[0])
@@ -312,7 +323,7 @@ class AgentWorker:
             self._dispatch()
 
     def _dispatch(self) -> None:
-        """Assign waiting calls to idle processes."""
+        """Assign the queued agent calls to idle processes in the pool."""
         while self._waiting and self._free:
             if self._assign(self._free.pop(), self._waiting[0]):
                 self._moved_on = time.monotonic()
@@ -369,7 +380,10 @@ class AgentWorker:
         self._poller.register(pidfd, select.POLLIN)
 
     def _reap(self, pidfd: int) -> None:
-        """Reap an exited child, and report its status to the executor if it had a call."""
+        """Reap a child process that has exited.
+
+        If it was running an agent call, send its exit status to the executor.
+        """
         if os.waitid(os.P_PIDFD, pidfd, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
             return
         child = self._children[pidfd]

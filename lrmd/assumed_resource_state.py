@@ -12,9 +12,10 @@ NO_STATUS = "the script has no status action, so it is assumed to be running and
 def with_assumed_state(
     operation: Operation, standard: str, outcome: ExecutionOutcome, *, is_active: bool
 ) -> ExecutionOutcome:
-    """Return the outcome, replacing an inconclusive monitor result with the executor's own record, `is_active`.
+    """Return an operation's outcome, adjusted for agents that cannot report a resource's state.
 
-    `standard` is the class of the agent that ran.
+    For such an agent's monitor, report the resource as running if the executor has recorded it as started
+    (`is_active`), and as stopped otherwise. `standard` is the agent's resource class.
     """
     if not _is_inconclusive(operation, standard, outcome):
         return outcome
@@ -27,9 +28,10 @@ def with_assumed_state(
 
 
 def _is_inconclusive(operation: Operation, standard: str, outcome: ExecutionOutcome) -> bool:
-    """Return whether a monitor gives no information about the resource's state.
+    """Return whether a monitor's result says nothing about whether the resource is running.
 
-    This applies to the probe of a fence device, which is not contacted, and to scripts without a status action.
+    This is so for the probe of a fence device, because the probe does not contact the device. It is also so for scripts
+    that have no status action.
     """
     if standard == STONITH:
         return is_probe(operation)

@@ -9,10 +9,11 @@ from lrmd.wire import decode_from_executor, encode
 
 
 class ExecutorClient:
-    """A connection to this node's executor.
+    """A connection to this node's executor (lrmd).
 
-    The controller first sends `Hello("crmd")`, which is accepted only from root and the daemons' user. Other clients
-    are tools. They need not send `Hello`, and may only list agents and run meta-data and validate-all.
+    The controller identifies itself by sending `Hello("crmd")`, which is accepted only from root and the user that the
+    cluster daemons run as. Any other client is treated as a command-line tool. Tools need not send `Hello`, and may
+    only list agents and run their meta-data and validate-all actions.
     """
 
     def __init__(self, connection: unix_sockets.Connection) -> None:

@@ -85,7 +85,10 @@ class ExecutorDaemon:
     """The executor daemon. It handles events one at a time, in order of arrival."""
 
     def __init__(self, directories: NodeDirectories, environ: Mapping[str, str]) -> None:
-        """Set up the daemon. The worker is started first, so that it initialises in parallel."""
+        """Create the executor daemon.
+
+        The worker process that launches agents is started first, so that it initialises while the rest is being set up.
+        """
         self._system_log = SystemLog("lrmd", environ.get(FACILITY_VARIABLE, ""))
         self._processes = AgentProcesses(self._begun, self._agent_ended, self._agent_lost)
         self._processes.start_worker()
@@ -129,9 +132,9 @@ class ExecutorDaemon:
         self._ended: asyncio.Future[int] | None = None
 
     async def serve(self, *, stop_all: bool = False) -> int:
-        """Run until the core or a signal ends the process, and return the exit code.
+        """Run the executor until it decides to exit or a signal ends it, and return the exit code.
 
-        With `stop_all`, stop all resources instead of connecting to a supervisor.
+        With `stop_all`, only stop all resources, without connecting to the heartbeat daemon.
         """
         loop = asyncio.get_running_loop()
         self._ended = loop.create_future()
@@ -168,13 +171,19 @@ class ExecutorDaemon:
         self._processes.reopen_logs()
 
     def _link_ended(self, task: "asyncio.Task[None]") -> None:
-        """Exit if the supervisor task raised an exception. That is a bug, and the supervisor restarts the executor."""
+        """Make the executor exit if the asyncio task that talks to the heartbeat daemon has raised an exception.
+
+        Such an exception is a bug. The heartbeat daemon then starts a new executor.
+        """
         error = None if task.cancelled() else task.exception()
         if error is not None and self._ended is not None and not self._ended.done():
             self._ended.set_exception(error)
 
     def _crashed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Exit after an exception in a callback. Effects may be half performed, so a new executor must recover."""
+        """Make the executor exit after an uncaught exception in an event loop callback.
+
+        An event may have been only partly handled, so a new executor must recover from the saved state.
+        """
         error = context.get("exception") or RuntimeError(context["message"])
         if isinstance(error, OSError) and "socket" in context:
             return  # Accepting a connection failed, and asyncio retries it.
@@ -220,7 +229,7 @@ class ExecutorDaemon:
             signal_group(pid, number)
 
     def _release_run(self, run_id: int) -> None:
-        """Discard a finished run's state, so that its process can no longer be signalled."""
+        """Forget an agent process that has finished, so that the executor sends it no further signals."""
         self._groups.pop(run_id, None)
         self._early_signals.pop(run_id, None)
         self._processes.release_run(run_id, signalled=run_id in self._signalled)
@@ -264,7 +273,7 @@ class ExecutorDaemon:
             self._handle_result(event, operation)
 
     def _handle_failure(self, event: AgentExited, operation: Operation) -> None:
-        """Collect the error output of a failed operation, then pass the result to the core."""
+        """Collect the error output of a failed operation, then pass the result to the executor's state machine."""
         pid = self._groups.get(event.run_id, 0)
         sources = [whole_lines(text, OUTPUT_BYTES) for text in (event.output, event.errors)]
         if not operation.container:
@@ -289,9 +298,11 @@ class ExecutorDaemon:
         reader.add_done_callback(log_read)
 
     def _waits_for_container(self, event: AgentExited, operation: Operation) -> bool:
-        """Defer a result from a dead container until the container's own monitor ends. Return whether it was deferred.
+        """Hold back the result of an operation that ran in a container which has died, until the monitor of the
+        container resource has finished.
 
-        Otherwise the DC would restart the resource in the dead container and count the failure against the resource.
+        Return whether the result was held back. The DC must learn of the container's failure first. Otherwise it would
+        blame the resource inside, and try to restart it in the dead container.
         """
         if self._containers.watch(operation.container):
             return False
@@ -313,8 +324,8 @@ class ExecutorDaemon:
     def _handle_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
         """Pass an agent's result to the executor's state machine.
 
-        If the operation history needs the agent's meta-data, wait briefly for that first. `sources` is the error
-        output, in which secrets are not masked yet. The meta-data names the parameters to mask.
+        If the history entry needs the agent's meta-data, wait briefly for it first. `sources` is the agent's raw error
+        output. Secrets in it are masked here, including the parameters that the meta-data marks as private.
         """
         agent = metadata_key(operation)
 
@@ -357,7 +368,10 @@ class ExecutorDaemon:
         return LeftoverGone(run_id, int(time.time()))
 
     def _watch(self, run_id: int, pid: int, event: Callable[[int], Event]) -> None:
-        """Deliver an event when a process that is not our child exits."""
+        """Pass `event` to the executor's state machine when the process `pid` exits.
+
+        This is for processes that are not children of the executor.
+        """
         loop = asyncio.get_running_loop()
         try:
             descriptor = os.pidfd_open(pid)
@@ -506,7 +520,10 @@ class ExecutorDaemon:
         self._signal(SignalGroup(run_id, signal.SIGKILL))
 
     def _kill_unrecorded(self) -> None:
-        """Kill the runs that have no record in the run directory, because the next executor could not find them."""
+        """Before the executor exits, kill the agent processes that it has not recorded on disk.
+
+        A restarted executor would not know about them.
+        """
         for run_id, pid in self._groups.items():
             if run_id >= FIRST_QUERY_ID:
                 signal_group(pid, signal.SIGKILL)
@@ -568,9 +585,10 @@ class ExecutorDaemon:
 def _once_with_deadline(
     event: AgentExited, operation: Operation, then: Callable[[], None], percent: int = 50
 ) -> Callable[[], None]:
-    """Return a callback that runs `then` at most once.
+    """Return a callback that runs `then`, and set a timer to run `then` anyway once `percent` percent of the
+    operation's timeout has passed.
 
-    A timer also invokes the callback when `percent` of the operation's timeout has passed.
+    Whichever comes first takes effect, so `then` runs only once.
     """
     limit: list[asyncio.TimerHandle] = []
 
@@ -591,9 +609,9 @@ def _is_read_whole(operation: Operation) -> bool:
 
 
 def _output_bytes(operation: Operation) -> int:
-    """Return the output limit for an operation.
+    """Return how many bytes of an agent's output to keep.
 
-    Heartbeat version 1 scripts need more, as their output is the status.
+    Heartbeat version 1 scripts get a higher limit, because the resource's status is parsed from their output.
     """
     return METADATA_BYTES if _is_read_whole(operation) or operation.agent.standard == "heartbeat" else OUTPUT_BYTES
 
@@ -604,7 +622,10 @@ def _needs_traits(operation: Operation) -> bool:
 
 
 def _fetches_metadata(operation: Operation) -> bool:
-    """Return whether to read meta-data alongside this operation. Probes of fence devices must start no process."""
+    """Return whether to run the agent's meta-data action in parallel with this operation.
+
+    For a fence device, this is done only on start, because probing a fence device must not run its agent.
+    """
     is_device = operation.agent.standard == STONITH
     return _needs_traits(operation) and not operation.interval_ms and (not is_device or operation.action == "start")
 
@@ -615,10 +636,11 @@ def boottime() -> Milliseconds:
 
 
 def take_lock(directories: NodeDirectories) -> IO[str] | None:
-    """Lock lrmd.lock for as long as the returned file is open. Return None if another executor holds the lock.
+    """Lock lrmd.lock for as long as the returned file is open.
 
-    A new supervisor uses the lock to detect that an earlier executor is still running. Agents do not inherit it,
-    because the services that they start can outlive the executor.
+    Return None if another executor holds the lock. A restarted heartbeat daemon uses the lock to detect that an earlier
+    executor is still running. Agents do not inherit the lock, because the services that they start could hold it after
+    the executor has exited.
     """
     directories.run.mkdir(parents=True, exist_ok=True)
     lock = open(directories.run / "lrmd.lock", "a", encoding="ascii")  # noqa: SIM115

@@ -47,11 +47,11 @@ class Mode(Enum):
 
 
 class SelfStop:
-    """The progress of stopping all resources without a DC.
+    """Tracks an emergency stop, in which the executor stops all local resources without a DC.
 
-    Resources are stopped one at a time, newest first, because the executor does not know the constraints and a later
-    resource may depend on an earlier one. A failed stop is not retried. The remaining resources are still stopped,
-    because each one makes failover safer.
+    The executor does not know the ordering constraints, so it stops resources one at a time, in reverse start order. A
+    failed stop is not retried. The remaining resources are still stopped, to leave as few as possible that could end up
+    running on two nodes.
     """
 
     def __init__(self) -> None:
@@ -63,7 +63,10 @@ class SelfStop:
         """Unmanaged resources, which are left running."""
 
     def grace(self, reason: str) -> None:
-        """Begin the grace period in which the controller may stop the resources."""
+        """Begin the grace period of an emergency stop.
+
+        During it, the controller may stop the resources before the executor stops them itself.
+        """
         self.mode = Mode.GRACE
         self.reason = reason
 
@@ -75,8 +78,8 @@ class SelfStop:
     def refusal(self, *, stops: bool) -> Refusal | None:
         """Return the reason to reject a request during an emergency stop of all resources, or None to accept it.
 
-        During the grace period, stop requests are accepted whichever DC issued them. There is no membership view to
-        check them against, and a stop is always safe.
+        During the initial grace period, stop requests from any DC are accepted. The executor can no longer tell which
+        DC is current, but stopping is always safe.
         """
         if self.mode is Mode.STOPPING:
             return Refusal(stale=False, reason=f"the executor is stopping all resources: {self.reason}")

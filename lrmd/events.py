@@ -106,9 +106,10 @@ class UnfinishedOperation(msgspec.Struct, frozen=True):
 
 
 class Recovered(msgspec.Struct, frozen=True, tag=True):
-    """The first event, with the state left by the previous executor. It is empty after a reboot.
+    """The first event that the executor's state machine receives.
 
-    The daemon watches the leftover processes that are still alive, and sends `LeftoverGone` for each.
+    It holds the state saved by the previous executor process, which is empty after a reboot. If any of that executor's
+    agents are still running, a `LeftoverGone` event follows when each one exits.
     """
 
     head: SavedHead | None
@@ -128,15 +129,18 @@ class LeftoverGone(msgspec.Struct, frozen=True, tag=True):
 
 
 class SupervisorConnected(msgspec.Struct, frozen=True, tag=True):
-    """Event: the executor has connected to the messaging layer. `ViewChanged` follows."""
+    """Event: the executor has connected to the heartbeat daemon, which supervises it.
+
+    A `ViewChanged` event with the current membership follows.
+    """
 
 
 class SupervisorGone(msgspec.Struct, frozen=True, tag=True):
-    """Event: the messaging layer has died or is unreachable."""
+    """Event: the heartbeat daemon, which supervises the executor, has died or is unreachable."""
 
 
 class ViewChanged(msgspec.Struct, frozen=True, tag=True):
-    """Event: the messaging layer reported the current membership view."""
+    """Event: the heartbeat daemon has told the executor which cluster membership (view) is now in effect."""
 
     state: ViewState
 
@@ -224,9 +228,9 @@ Event = (
 
 
 class NoteOperation(msgspec.Struct, frozen=True, tag=True):
-    """Effect: record in the run directory that an operation is starting. It precedes `SpawnAgent`.
+    """A request to record on disk that an operation is starting, so that a restarted executor can find it.
 
-    The daemon adds the pid and start time before it lets the agent run.
+    It comes before `SpawnAgent`. The daemon adds the pid and start time to the record before it lets the agent run.
     """
 
     run_id: int
@@ -236,7 +240,7 @@ class NoteOperation(msgspec.Struct, frozen=True, tag=True):
 
 
 class ClearNote(msgspec.Struct, frozen=True, tag=True):
-    """Effect: remove a finished operation's record from the run directory."""
+    """A request to delete the on-disk record of a running operation, because the operation has finished."""
 
     run_id: int
 
@@ -251,14 +255,17 @@ class SpawnAgent(msgspec.Struct, frozen=True, tag=True):
 
 
 class SignalGroup(msgspec.Struct, frozen=True, tag=True):
-    """Effect: signal an operation's process group, even if the previous executor started it."""
+    """A request to send a signal to an operation's process group.
+
+    This also works for operations that were started before the executor restarted.
+    """
 
     run_id: int
     signal: int
 
 
 class ReportResult(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send a message to the connected controller."""
+    """A request from the executor's state machine to send a message, such as an operation result, to the controller."""
 
     message: ExecutorToController
 
@@ -276,19 +283,19 @@ class DropResource(msgspec.Struct, frozen=True, tag=True):
 
 
 class SaveHead(msgspec.Struct, frozen=True, tag=True):
-    """Effect: save the executor's global state in the run directory."""
+    """A request to save the executor state that belongs to no single resource. It is written to the run directory."""
 
     head: SavedHead
 
 
 class SaveOrder(msgspec.Struct, frozen=True, tag=True):
-    """Effect: save the list of active resources, in the order in which they were started."""
+    """A request to save the list of active resources, in the order in which they were started."""
 
     active_order: tuple[str, ...]
 
 
 class FindAgents(msgspec.Struct, frozen=True, tag=True):
-    """Effect: list the installed agents. The reply is `AgentsFound`."""
+    """A request to list the installed agents. The result is delivered as an `AgentsFound` event."""
 
     request: int
     standard: str
@@ -296,19 +303,25 @@ class FindAgents(msgspec.Struct, frozen=True, tag=True):
 
 
 class ToSupervisor(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send the executor's state to the messaging layer, if it is connected."""
+    """A request to send the executor's state to the heartbeat daemon.
+
+    Nothing is sent if that daemon is not connected.
+    """
 
     message: ExecutorState
 
 
 class RebootNode(msgspec.Struct, frozen=True, tag=True):
-    """Effect: reboot the node, if a watchdog is armed, because a resource failed to stop during an emergency stop."""
+    """A request to reboot the node because a resource failed to stop during an emergency stop.
+
+    It is carried out only if a watchdog is armed.
+    """
 
     reason: str
 
 
 class EndExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Effect: exit the executor, after all resources have stopped or failed to stop."""
+    """A request to exit the executor, made once every resource has either stopped or failed to stop."""
 
     code: int
     reason: str

@@ -81,7 +81,11 @@ _SELF_PROBE_TIMER = "doubt:"
 
 
 class Executor:
-    """The executor's state machine, which turns the events in `lrmd.events` into effects."""
+    """The executor's state machine.
+
+    It performs no I/O itself. It receives events and returns I/O requests (effects) for the daemon to carry out. Both
+    are defined in `lrmd.events`.
+    """
 
     def __init__(self, settings: ExecutorSettings | None = None) -> None:
         self._settings = settings or ExecutorSettings()
@@ -115,7 +119,10 @@ class Executor:
         return self._exiting
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Process an event and return effects, which must be performed in order."""
+        """Update the executor's state for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
         self._now = now
         match event:
             case AgentExited() | AgentNotRun():
@@ -193,7 +200,10 @@ class Executor:
             self._report(operation_results.without_request(result))
 
     def _admit(self, message: Execute | Cancel | Forget, *, stops: bool) -> bool:
-        """Return whether a request is accepted. If it is not, reply with `Refused`."""
+        """Return whether the executor accepts a request from the controller.
+
+        If it does not, send the controller a `Refused` reply.
+        """
         refusal = self._refusal(message.stamp, stops=stops)
         if refusal is not None:
             self._report(Refused(message.request, refusal.reason))
@@ -273,9 +283,9 @@ class Executor:
         self._turns.add(resource, HistoryDeletion(message.request, message.for_good))
 
     def _disown_requests(self) -> None:
-        """Detach unfinished operations from the previous controller's requests, by clearing their request numbers.
+        """Clear the request numbers of unfinished operations when the controller's connection ends or is replaced.
 
-        Those numbers are valid only on the connection on which they were sent.
+        The numbers are unique only within one connection, so a new controller could mistake them for its own.
         """
         for resource in self._registry.all():
             resource.disown()
@@ -333,7 +343,10 @@ class Executor:
     def _run_next_step(
         self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, outcome: ExecutionOutcome
     ) -> None:
-        """Run the next step of a multi-step operation, keeping the findings of any earlier probe step."""
+        """Run the next step of an operation that needs several agent calls.
+
+        If the operation is a probe, first record the resource state that the previous step found.
+        """
         if is_probe(job.operation):
             self._registry.track(resource, job, outcome)
         job.so_far = outcome if step is ExecutionStep.LOOK else None
@@ -375,7 +388,7 @@ class Executor:
                 self._timetable.execute(resource, recurring, self._now)
 
     def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
-        """Save a result, then report it to the controller."""
+        """Save a finished operation's result, then report it to the controller."""
         result = operation_results.finished(job, outcome)
         resource.remember(result)
         self._registry.save(resource)
@@ -436,10 +449,10 @@ class Executor:
             self._stop_everything(f"{self._self_stop.reason}, and the controller did not stop everything in time")
 
     def _schedule_self_probe(self, *names: str) -> None:
-        """Schedule the executor's own probe of resources whose state is unknown.
+        """Schedule a probe, initiated by the executor itself, of the resources whose state is unknown.
 
-        The scheduler probes configured resources promptly, but would never probe one that was removed from the
-        configuration.
+        This is needed for resources that were removed from the configuration, which the cluster's scheduler would never
+        probe.
         """
         at = Milliseconds(self._now + self._settings.doubt_ms)
         self._out += [SetTimer(_SELF_PROBE_TIMER + name, at) for name in names]
@@ -626,7 +639,9 @@ class Executor:
             self._out.append(EndExecutor(1 if left else 0, reason))
 
     def _leave_running(self) -> None:
-        """Mark the resources that are left running as unknown, so that they are probed under the next executor."""
+        """Before the executor exits with resources left running, mark their state as unknown, so that they are probed
+        after it restarts.
+        """
         left = [name for name in self._registry.active if name in self._self_stop.leave]
         for name in left:
             self._registry.mark_unknown(name)

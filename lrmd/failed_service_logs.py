@@ -22,7 +22,10 @@ _NO_GROUP = 65534
 
 
 def log_command(operation: Operation, pid: int, environment: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the command that prints the log of a failed operation, if there is one. `pid` is the agent's process."""
+    """Return a command that prints the log messages related to a failed operation, when such a log is available.
+
+    `pid` is the agent's process.
+    """
     agent = operation.agent
     if operation.container:
         return ()
@@ -71,7 +74,10 @@ async def read_log(command: Sequence[str], environment: Mapping[str, str], *, wa
 
 
 def whole_lines(tail: str, limit: int) -> str:
-    """Drop the first line of output that was cut to `limit` bytes. A truncated secret would not be recognized."""
+    """If output was truncated to its last `limit` bytes, drop its incomplete first line.
+
+    That line could contain part of a secret, which would not be recognised and masked.
+    """
     if len(tail.encode(errors="replace")) < limit:
         return tail
     return tail.encode(errors="replace")[-limit:].partition(b"\n")[2].decode(errors="replace")

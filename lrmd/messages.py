@@ -45,12 +45,12 @@ class OperationStatus(IntEnum):
 
 
 class OrderStamp(msgspec.Struct, frozen=True, order=True):
-    """Identifies the DC, election and transition from which a request to the executor comes.
+    """Identifies which DC and transition a request comes from, so that the executor can reject outdated requests.
 
-    Stamps are compared field by field, starting with the number of the membership view. `round` is the election round,
-    since a DC whose crmd died is replaced within the same view. View 0 marks a request from the local controller
-    without a DC. Only stops and cancellations may use view 0, and they are accepted even while the node is not a
-    member.
+    Stamps are ordered field by field, starting with `view`, the sequence number of the cluster membership. `round`
+    counts DC elections within one membership, because the DC also changes when its crmd dies. A `view` of 0 marks a
+    request that the local controller makes without a DC. Only stops and cancellations may use 0, and they are accepted
+    even while the node is not a member.
     """
 
     view: int
@@ -95,7 +95,10 @@ class Operation(msgspec.Struct, frozen=True):
 
 
 def outer_name(resource: str, node: str) -> str:
-    """Return `RESOURCE@NODE`, the executor's name for a bundled resource. One host can run several replicas."""
+    """Return the executor's name for a resource inside a bundle, `RESOURCE@NODE`.
+
+    The bundle node's name is included because one host can run several replicas of the same resource.
+    """
     return f"{resource}@{node}"
 
 
@@ -118,7 +121,11 @@ class AgentTraits(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True, tag=True):
-    """A client's first message. The reply is `ResourceTable`, followed by `Finished` for each unacknowledged result."""
+    """The controller's first message to the executor.
+
+    The executor replies with the state of all resources (`ResourceTable`), then resends each operation result
+    (`Finished`) that has not been acknowledged.
+    """
 
     client: str
     generation: int = 0
@@ -139,7 +146,10 @@ class Execute(msgspec.Struct, frozen=True, tag=True):
 
 
 class Cancel(msgspec.Struct, frozen=True, tag=True):
-    """Stop a recurring operation. Answered with Finished (status CANCELLED), at once if it did not exist."""
+    """A request to cancel a recurring operation.
+
+    The reply is `Finished` with the status CANCELLED. If there is no such operation, that reply is sent immediately.
+    """
 
     request: int
     stamp: OrderStamp
@@ -150,7 +160,10 @@ class Cancel(msgspec.Struct, frozen=True, tag=True):
 
 
 class Forget(msgspec.Struct, frozen=True, tag=True):
-    """Delete a resource's history (lrm_delete), and all its state unless it may be active. The reply is `Forgotten`."""
+    """A request to delete a resource's operation history (lrm_delete).
+
+    If the resource is known to be stopped, the executor forgets it completely. The reply is `Forgotten`.
+    """
 
     request: int
     stamp: OrderStamp
@@ -176,7 +189,7 @@ class RunOnce(msgspec.Struct, frozen=True, tag=True):
 
 
 class KillOnce(msgspec.Struct, frozen=True, tag=True):
-    """Abort a `RunOnce` by killing its process group."""
+    """A request to abort an agent action that was started with `RunOnce`, by killing its process group."""
 
     request: int
 

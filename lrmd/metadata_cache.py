@@ -29,7 +29,7 @@ def is_metadata_run(run_id: int) -> bool:
 
 @dataclass(slots=True)
 class _PendingFetch:
-    """A meta-data fetch in flight."""
+    """An agent's meta-data action that is still running."""
 
     run_id: int
     agent: AgentName
@@ -38,7 +38,11 @@ class _PendingFetch:
 
 
 class MetadataCache:
-    """The cache of agent meta-data. `spawn` starts a fetch, and the caller reports its end with `ended` or `lost`."""
+    """Caches each agent's meta-data.
+
+    To fetch meta-data, the cache calls the `spawn` callback. Its owner then passes the outcome back by calling the
+    method `ended` or `lost`.
+    """
 
     def __init__(self, spawn: Callable[[int, Launch], None], failed: Callable[[AgentName, str], None]) -> None:
         self._spawn = spawn
@@ -50,7 +54,10 @@ class MetadataCache:
         """The last error of each agent whose fetch failed, so that it is logged only once."""
 
     def fetch(self, agent: AgentName, launch: Launch) -> int:
-        """Fetch an agent's meta-data with `launch`, unless it is cached or in flight. Return the new run id, or 0."""
+        """Start an agent's meta-data action with the command `launch`, and return the id of that run.
+
+        Return 0 without starting anything if the meta-data is cached or already being fetched.
+        """
         identity = _identity(launch)
         known = self._known.get(agent)
         if identity is None or agent in self._asked or (known is not None and known[0] == identity):
@@ -67,10 +74,9 @@ class MetadataCache:
         return asked.run_id
 
     def when_fetched(self, agent: AgentName, then: Waiting) -> bool:
-        """Call `then` when the agent's pending fetch ends. Return False, without calling it, if there is no need to
-        wait.
+        """Register the callback `then` to run when an agent's meta-data has been fetched, and return True.
 
-        If the agent's previous fetch failed, the new one is not waited for.
+        Return False without registering it if no fetch is running, or if the agent's previous fetch failed.
         """
         asked = self._asked.get(agent)
         if asked is None or agent in self._told:
@@ -105,7 +111,7 @@ class MetadataCache:
         return self._find_pending(run_id) is not None
 
     def ended(self, run_id: int, exit_code: int, output: str) -> None:
-        """Cache the result of a finished fetch, and call the waiting callbacks."""
+        """Cache the output of a finished meta-data action, and run the callbacks that were waiting for it."""
         asked = self._find_pending(run_id)
         if asked is None:
             return
@@ -119,7 +125,7 @@ class MetadataCache:
         self._done(asked)
 
     def lost(self, run_id: int, reason: str) -> None:
-        """Handle a fetch that could not run or timed out."""
+        """Handle an agent's meta-data action that could not run or timed out."""
         asked = self._find_pending(run_id)
         if asked is not None:
             self._forget(asked, reason)

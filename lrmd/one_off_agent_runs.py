@@ -40,7 +40,10 @@ class OnceRuns:
         return effects
 
     def kill(self, request: int, now: Milliseconds) -> list[Effect]:
-        """Kill a run if it is still active. The reply is sent when the process has exited."""
+        """Kill a one-off agent action (`RunOnce`) if it is still running.
+
+        The controller gets its reply once the process has exited.
+        """
         for run_id, once in self._once.items():
             if once.request == request and not once.killed:
                 once.killed = True
@@ -48,12 +51,19 @@ class OnceRuns:
         return []
 
     def disown(self) -> None:
-        """Discard the replies to all current runs, because the controller has disconnected. The runs continue."""
+        """Arrange for the results of all running one-off agent actions to be discarded, because the controller that
+        requested them has disconnected.
+
+        The agents keep running.
+        """
         for once in self._once.values():
             once.request = 0
 
     def ended(self, event: AgentExited | AgentNotRun, outcome: ExecutionOutcome) -> Ran | None:
-        """Return the reply for a finished run, or None if it is not a `RunOnce` or its requester has disconnected."""
+        """Return the reply to send to the controller for a finished one-off agent action (`RunOnce`).
+
+        Return None if the process was not such an action, or if the controller that requested it has disconnected.
+        """
         once = self._once.pop(event.run_id, None)
         if once is None or not once.request:
             return None

@@ -18,17 +18,17 @@ _TIMER = "delay:"
 
 
 class OperationQueues:
-    """Dispatches jobs from the per-resource queues, and tracks which run belongs to which resource.
+    """Starts the operations in the per-resource queues, and tracks which agent process works on which resource.
 
-    Safety: two agents never work on the same resource. A job is dispatched only if its resource is idle, and counts as
-    running until `release` is called after its process has exited. Operations inherited from the previous executor are
-    registered with `occupy` before any new job is dispatched.
+    It guarantees that two agents never work on the same resource at once. An operation starts only when its resource is
+    idle. The resource then stays busy until the agent has exited and `release` is called. After an executor restart,
+    agents that are still running must be registered with `occupy` before any new operation starts.
     """
 
     def __init__(self, out: list[Effect], registry: Registry, runs: ProcessRuns, max_parallel: int) -> None:
-        """Create the dispatcher for the per-resource queues.
+        """Create the dispatcher for the per-resource operation queues.
 
-        It appends its effects to `out`, the executor's effect list.
+        It appends its I/O requests to the list `out`, for the daemon to carry out.
         """
         self._out = out
         self._registry = registry
@@ -76,7 +76,10 @@ class OperationQueues:
             self._startable[resource.name] = resource
 
     def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
-        """Start the agent for one step of a job. All steps share the job's timeout."""
+        """Start one agent call (`step`) of a queued operation.
+
+        If the operation needs several calls, its timeout covers all of them together.
+        """
         started = resource.started if step in (ExecutionStep.STARTED, *start_parameters.PROBE_STEPS) else None
         operation = start_parameters.operation_for_step(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
@@ -88,18 +91,23 @@ class OperationQueues:
         self._out += effects
 
     def occupy(self, resource: ResourceQueue, job: QueuedOperation, run_id: int) -> None:
-        """Mark a resource as busy with the given job and run."""
+        """Mark a resource as busy with the operation `job`, whose agent process is identified by `run_id`."""
         job.run_id = run_id
         resource.running = job
         self._owners[run_id] = resource
 
     def owner(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
-        """Return the resource and job of a run, or None."""
+        """Return the resource and the operation that the agent process `run_id` is working on, or None if there are
+        none.
+        """
         resource = self._owners.get(run_id)
         return (resource, resource.running) if resource is not None and resource.running is not None else None
 
     def release(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
-        """Mark a resource as idle after a run's process has exited, and return the resource and its job."""
+        """Mark a resource as idle after its agent process `run_id` has exited.
+
+        Return the resource and the operation that was running.
+        """
         owner = self.owner(run_id)
         if owner is not None:
             resource, _ = owner
@@ -114,7 +122,10 @@ class OperationQueues:
         return all(resource.is_stuck for resource in self._owners.values())
 
     def _note_changes(self, operation: Operation, changed: tuple[str, ...]) -> None:
-        """Log the names of the parameters that changed since the start. The values may be secret."""
+        """Log the names of the parameters that have changed since the resource was started.
+
+        The values are not logged, because they may be secret.
+        """
         if changed:
             text = (
                 f"Stopping {operation.resource} with the parameters that it was started with. Parameters "

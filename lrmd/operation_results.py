@@ -20,7 +20,11 @@ _REASON_LENGTH = 200
 
 
 def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOutcome:
-    """Return the outcome of a run. As in Pacemaker, an overrun is TIMEOUT and an external signal is ERROR."""
+    """Return the outcome of an agent process that has ended.
+
+    As in Pacemaker, the status is TIMEOUT if the agent exceeded its timeout, and ERROR if a signal from outside the
+    cluster killed it.
+    """
     if isinstance(event, AgentNotRun):
         return ExecutionOutcome(
             event.exit_code, event.status, event.reason, "", 0, event.at, is_known=not event.is_lost
@@ -59,7 +63,7 @@ def _last_output_line(event: AgentExited) -> str:
 
 
 def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
-    """Return the `Finished` message for a job."""
+    """Build the `Finished` message that reports an operation's result to the controller."""
     return Finished(
         request=job.request,
         call_id=job.call_id,
@@ -141,5 +145,8 @@ def warning(result: Finished, agent: AgentName) -> Note | None:
 
 
 def without_request(result: Finished) -> Finished:
-    """Return the result without its request number, for a controller that did not send the request."""
+    """Return a copy of an operation's result with its request number cleared.
+
+    The copy is for a restarted controller, which did not send the original request.
+    """
     return msgspec.structs.replace(result, request=0)

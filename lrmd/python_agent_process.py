@@ -76,9 +76,9 @@ def serve(worker: socket.socket) -> NoReturn:
 
 
 def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
-    """Receive one packet and its file descriptors, with close-on-exec set.
+    """Receive one packet and any file descriptors sent with it, marking them close-on-exec.
 
-    `socket.recv_fds` cannot be used because it ignores its flags.
+    `socket.recv_fds` cannot do this, because it ignores its `flags` argument.
     """
     room = socket.CMSG_SPACE(DESCRIPTORS * _INT.size)
     data, ancillary, _, _ = connection.recvmsg(size, room, socket.MSG_CMSG_CLOEXEC)
@@ -135,7 +135,11 @@ def program(module: str) -> Callable[[Sequence[str]], int]:
 
 
 def _set_environment(wanted: dict[str, str]) -> None:
-    """Update only the environment variables that changed. Setting all would take longer than most monitors."""
+    """Make this process's environment equal to `wanted`.
+
+    Only the variables that differ are changed, because setting them all would take longer than a typical monitor
+    action.
+    """
     for name in _given.keys() - wanted.keys():
         del os.environ[name]
     for name, value in wanted.items():
@@ -161,7 +165,10 @@ def _complain(text: str) -> None:
 
 
 def _detach_outputs() -> bool:
-    """Flush the call's output and redirect the standard streams to /dev/null. Return whether the flush succeeded."""
+    """Flush the output of a finished agent call, and redirect the standard streams to /dev/null.
+
+    Return whether the flush succeeded.
+    """
     try:
         sys.stdout.flush()
         sys.stderr.flush()
@@ -175,7 +182,10 @@ def _detach_outputs() -> bool:
 
 
 def _process_state() -> tuple[object, ...]:
-    """Return a snapshot of the process state that one call could leak to the next."""
+    """Return a snapshot of the process-wide state that an agent could change.
+
+    It is used to check that one agent call leaves nothing behind for the next call in the same process.
+    """
     try:
         has_child = os.waitpid(-1, os.WNOHANG) is not None
     except ChildProcessError:

@@ -15,10 +15,10 @@ _TIMER = "recurring:"
 
 
 class RecurringSchedule:
-    """Manages the timers of recurring operations. Each has exactly one, from `add` or `resume` until `end`.
+    """Runs recurring operations, such as monitors, at their intervals.
 
-    At most one run per operation is queued or in flight, so an agent that is slower than its interval cannot fill the
-    queue.
+    Each active operation has exactly one timer. An operation is not queued again until its previous run has finished,
+    so an agent that is slower than its interval cannot fill the queue.
     """
 
     def __init__(
@@ -26,7 +26,8 @@ class RecurringSchedule:
     ) -> None:
         """Create an empty schedule of recurring operations.
 
-        Effects are appended to `out`, the executor's effect list, and `report` sends a result to the controller.
+        It appends its I/O requests to the list `out`, for the daemon to carry out. The callback `report` sends a result
+        to the controller.
         """
         self._report = report
         self._out = out
@@ -93,9 +94,10 @@ def is_recurring_timer(name: str) -> bool:
 
 
 def next_due_time(anchor: Milliseconds, interval_ms: int, now: Milliseconds) -> Milliseconds:
-    """Return the first time after `now` that is a whole number of intervals from `anchor`.
+    """Return the next time after `now` at which a recurring operation is due.
 
-    A run that outlasts its interval causes due times to be skipped, never shifted.
+    Due times are `anchor` plus a whole number of intervals. A slow run therefore skips due times instead of shifting
+    the schedule.
     """
     if now < anchor:
         return anchor

@@ -23,8 +23,8 @@ from lrmd.start_parameters import ExecutionStep, begun_with, from_history
 class Registry:
     """Tracks the node's resources and the order in which they were started.
 
-    Every resource that may be active is listed in that order, both in memory and on disk. Each change appends an effect
-    that saves it to `out`, the executor's effect list, before any effect that depends on the change.
+    That order includes every resource that may be active, and is also saved on disk. For each change, a request to save
+    it is appended to the list `out`, ahead of any request that depends on the change.
     """
 
     def __init__(self, out: list[Effect]) -> None:
@@ -62,9 +62,9 @@ class Registry:
         return name in self.active
 
     def is_idle(self, but: frozenset[str]) -> bool:
-        """Return whether no resource is active or has an operation queued or running.
+        """Return whether all resources are stopped and have no operation queued or running.
 
-        The resources in `but` may be active, and may have an agent that could not be killed.
+        `but` names exempt resources, which may be active or be stuck on an agent that could not be killed.
         """
         if any(name not in but for name in self.active):
             return False
@@ -106,7 +106,9 @@ class Registry:
             self.save(resource)
 
     def track(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
-        """Update the start order and the saved start parameters from an operation's result."""
+        """Update the executor's records after an operation has finished: whether the resource is in the list of active
+        resources, and the parameters that it was started with.
+        """
         operation = job.operation
         good = reports_active(outcome.exit_code, outcome.status)
         if operation.action == "stop":
@@ -145,9 +147,10 @@ class Registry:
     def forget(self, resource: ResourceQueue, *, orderer_gone: bool, for_good: bool) -> None:
         """Delete a resource's operation history.
 
-        A resource that may be active stays registered, so that an emergency stop still stops it. `for_good` unregisters
-        it anyway and logs a warning. With `orderer_gone`, the requesting controller has disconnected, so unacknowledged
-        results are kept for the next controller.
+        If the resource may be active, the executor keeps track of it, so that an emergency stop still stops it. With
+        `for_good`, the executor stops tracking it anyway and logs a warning. Set `orderer_gone` if the controller that
+        requested the deletion has disconnected. Results not yet written to the CIB are then kept for the next
+        controller.
         """
         resource.history.clear()
         if for_good and self.is_active(resource.name):
@@ -175,7 +178,9 @@ class Registry:
         self._save_or_drop(resource)
 
     def acknowledge(self, call_id: int) -> None:
-        """Discard a call's oldest unacknowledged result, which is now in the CIB."""
+        """Discard the oldest stored result of the operation `call_id`, because the controller has confirmed that it is
+        in the CIB.
+        """
         for resource in self._resources.values():
             if call_id in resource.unacknowledged:
                 resource.acknowledge(call_id)
@@ -191,10 +196,11 @@ class Registry:
         return [name for name in self.active if name in self._resources and self._resources[name].unknown]
 
     def new_generation(self) -> None:
-        """Discard all histories after the node has rejoined the cluster, so that every resource is probed.
+        """Discard all operation histories after this node has rejoined the cluster, so that every resource is probed
+        again.
 
-        Resources may have been started or stopped outside the cluster meanwhile. A resource with an unacknowledged
-        result is marked `unknown`, so that the stale result does not become its history.
+        Resources may have been started or stopped by hand in the meantime. If a resource has a result that is not yet
+        in the CIB, mark its state as unknown, so that the outdated result is not taken for its current state.
         """
         for resource in self.all():
             resource.outdate()
@@ -247,12 +253,14 @@ class Registry:
         return sorted(waiting, key=lambda result: result.call_id)
 
     def save(self, resource: ResourceQueue) -> None:
-        """Write the record of one resource."""
+        """Request that one resource's state be saved to disk, for recovery after an executor restart."""
         self._out.append(SaveResource(resource.saved()))
 
     def save_head(self, newest: OrderStamp | None) -> None:
-        """Save the executor's global state: the next call id, the newest DC request stamp and the node's incarnation
-        number.
+        """Save the executor state that belongs to no single resource.
+
+        It consists of the next call id, the DC and transition of the newest request, and the number that identifies
+        this node's current run.
         """
         self._out.append(SaveHead(SavedHead(self._next_call_id, newest, self.generation)))
 

@@ -37,7 +37,7 @@ JobKind = Literal["order", "recurring", "self_stop", "self_probe", "leftover"]
 
 @dataclass(slots=True)
 class Recurring:
-    """A recurring operation, whose runs are due at whole intervals from `anchor`."""
+    """A recurring operation, such as a monitor. It is due at the time `anchor` plus any whole number of intervals."""
 
     call_id: int
     operation: Operation
@@ -146,7 +146,9 @@ class ResourceQueue:
             self.stop_timeout_ms = operation.timeout_ms
 
     def remember(self, result: Finished) -> None:
-        """Add a result to the history and to the unacknowledged results."""
+        """Add a result to the resource's operation history, and keep it for resending until the controller confirms
+        that it is in the CIB.
+        """
         operation = result.operation
         good = is_expected(result)
         if operation.action != RELOAD_SERVICE:  # A released DC would copy it to the CIB as a change of state.
@@ -163,20 +165,24 @@ class ResourceQueue:
         del waiting[:-MAX_UNACKNOWLEDGED]
 
     def acknowledge(self, call_id: int) -> None:
-        """Discard a call's oldest unacknowledged result, which is now in the CIB."""
+        """Discard the oldest stored result of the operation `call_id`, because the controller has confirmed that it is
+        in the CIB.
+        """
         waiting = self.unacknowledged.get(call_id, [])
         del waiting[:1]
         if not waiting:
             self.unacknowledged.pop(call_id, None)
 
     def outdate(self) -> None:
-        """Clear the history and mark all unacknowledged results as outdated."""
+        """Clear the resource's operation history. Mark any results that are not yet in the CIB as outdated."""
         self.history.clear()
         for waiting in self.unacknowledged.values():
             waiting[:] = [msgspec.structs.replace(result, outdated=True) for result in waiting]
 
     def disown(self) -> None:
-        """Clear all request numbers, because the controller that sent the requests has disconnected."""
+        """Clear the numbers that link this resource's operations to the controller's requests, because that controller
+        has disconnected.
+        """
         for job in (self.running, *self.queue):
             if job is not None:
                 job.request = 0
@@ -190,7 +196,7 @@ class ResourceQueue:
         return self.running is not None and self.running.recurring is recurring and not self.running.reported
 
     def is_pending(self, recurring: Recurring) -> bool:
-        """Whether an execution of this recurring operation waits or runs."""
+        """Whether a run of this recurring operation is queued or in progress."""
         jobs = [job for job in (self.running, *self.queue) if isinstance(job, QueuedOperation)]
         return any(job.recurring is recurring for job in jobs)
 
@@ -204,7 +210,7 @@ class ResourceQueue:
         return not (self.busy or self.recurring or self.history or self.unacknowledged or self.unknown or self.started)
 
     def saved(self) -> SavedResource:
-        """Return the record to save in the run directory."""
+        """Return this resource's state in the form that is saved to disk, for recovery after an executor restart."""
         waiting = [
             job
             for job in (self.running, *self.queue)

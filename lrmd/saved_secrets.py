@@ -37,8 +37,8 @@ class SavedSecrets:
     def fill(self, note: NoteOperation, operation: Operation, since: int) -> Operation:
         """Return the operation with the values of its secret parameters filled in.
 
-        Use the values that were saved for the call id `since`, if any, and otherwise the current ones. Raise
-        `SecretMissing` if a value is unavailable.
+        If values were saved when the call `since` started the resource, use those. Otherwise read the current values.
+        Raise `SecretMissing` if a value is unavailable.
         """
         marked = [name for name, value in operation.parameters.items() if value == MARK]
         if not marked:
@@ -54,7 +54,11 @@ class SavedSecrets:
         return filled
 
     def saved(self, record: SavedResource) -> None:
-        """Save or delete a resource's secret values to match the start parameters in its new record."""
+        """Keep a resource's saved secrets in step with its saved state, `record`.
+
+        Save the secret values with which the resource was started, or delete them if the record no longer refers to
+        that start.
+        """
         started = record.started
         if started is None or MARK not in started.parameters.values():
             self.dropped(record.resource)

@@ -43,7 +43,7 @@ class InFlightRecord(msgspec.Struct, frozen=True):
 
 
 class SecretValues(msgspec.Struct, frozen=True):
-    """The values of a resource's stashed secrets at the time of its start."""
+    """The values that a resource's secret parameters had when it was started."""
 
     resource: str
     call_id: int
@@ -88,11 +88,11 @@ class RunDirectory:
         self._replace(self._root / SELF_STOP_FINISHED, b"")
 
     def save_resource(self, record: SavedResource) -> None:
-        """Replace a resource's record."""
+        """Write one resource's state file, replacing the previous version."""
         self._replace(self._resource_path(record.resource), msgspec.msgpack.encode(record))
 
     def drop_resource(self, resource: str) -> None:
-        """Remove a resource's record."""
+        """Delete one resource's state file."""
         self._resource_path(resource).unlink(missing_ok=True)
 
     def load_values(self) -> list[SecretValues]:
@@ -117,9 +117,10 @@ class RunDirectory:
         self._replace(self._state / "start-order", "".join(f"{name}\n" for name in order).encode())
 
     def record_operation(self, effect: NoteOperation) -> None:
-        """Record that an operation is starting.
+        """Record on disk that an operation is starting, so that a restarted executor can recover it.
 
-        A recurring run needs no recovery until it has a process, so its record is written only with the pid.
+        For a recurring operation, the write is postponed until the agent's pid is known, because there is nothing to
+        recover before then.
         """
         note = InFlightRecord(effect.run_id, effect.call_id, effect.operation, effect.started)
         if effect.operation.interval_ms:
@@ -140,7 +141,9 @@ class RunDirectory:
             os.unlink(self._note_path(run_id))
 
     def is_leader_alive(self, run_id: int, pid: int) -> bool:
-        """Return whether `pid` is still the process recorded for this run."""
+        """Return whether the agent process recorded for `run_id` is still running, and `pid` has not been reused by
+        another process.
+        """
         note = self._notes.get(run_id)
         return note is not None and note.pid == pid and process_start_time(pid) == note.start_time
 
@@ -158,7 +161,10 @@ class RunDirectory:
         return self._root / f"values-{quote(resource, safe='')}"
 
     def _replace(self, path: Path | str, content: bytes) -> None:
-        """Replace a file atomically, and log any error. `Path` objects would double the cost on this hot path."""
+        """Replace a file atomically, and log any error.
+
+        The path is a plain string, because this function is called very often and `Path` objects would double its cost.
+        """
         directory, _, name = os.fspath(path).rpartition("/")
         temporary = f"{directory}/.{name}.new"
         try:
@@ -217,7 +223,10 @@ def _leftover(note: InFlightRecord) -> UnfinishedOperation:
 
 
 def boot_identity() -> str:
-    """Return a string that identifies this boot and PID namespace. Saved pids are valid only within both."""
+    """Return a string that identifies the current boot and PID namespace.
+
+    If it changes, previously saved pids are no longer valid.
+    """
     boot = _read_text(Path("/proc/sys/kernel/random/boot_id")).strip()
     namespace = 0
     with contextlib.suppress(OSError):

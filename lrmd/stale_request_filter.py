@@ -17,11 +17,12 @@ class Refusal(NamedTuple):
 
 
 class RequestGate:
-    """Rejects stale requests from a former DC, by comparing each request's `OrderStamp` with the newest one seen.
+    """Rejects delayed requests from a former DC.
 
-    Safety: two DCs can coexist only with different (membership view, election round) pairs, because each member accepts
-    one DC per pair. A request with a later pair blocks all earlier pairs, and a newly installed view blocks all earlier
-    views. Once this node has accepted a request from a new DC, no delayed request from the old DC can start here.
+    Each request carries an `OrderStamp` with the numbers of its membership and its DC election. This pair identifies
+    one DC, because each member accepts only one DC per election. Once a request has been accepted, all requests with an
+    earlier pair are rejected. Once a new membership takes effect, all requests from earlier memberships are rejected.
+    An old DC therefore cannot start anything here after a new DC has acted.
     """
 
     def __init__(self) -> None:
@@ -30,7 +31,11 @@ class RequestGate:
         """The number of this node's current view, or 0 if it is in none."""
 
     def refusal(self, stamp: OrderStamp, *, stops: bool) -> Refusal | None:
-        """Return the reason to reject a request, or None. `stops` means that the request cannot start anything."""
+        """Check whether a request comes from the current DC.
+
+        Return the reason to reject it, or None to accept it. Set `stops` for a request that only stops or cancels
+        something.
+        """
         if stamp.view == LOCAL_VIEW:
             return (
                 None

@@ -47,7 +47,11 @@ _OF_THE_INSTANCE = frozenset(
 
 
 class ExecutionStep(Enum):
-    """Selects the parameters for one agent run. Some operations need several runs."""
+    """One agent call within an operation.
+
+    It determines whether the call uses the requested parameters or those with which the resource was started. If the
+    two differ, a stop may need several calls.
+    """
 
     ORDERED = "ordered"
     """Use the requested parameters. No step follows."""
@@ -78,9 +82,10 @@ def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> StartPar
 
 
 def from_history(record: SavedResource) -> StartParameters | None:
-    """Derive the parameters with which a resource was started from its saved operation history, if possible.
+    """Work out the parameters with which a resource was started from its saved operation history, or return None if
+    that is impossible.
 
-    This is for saved records that do not contain those parameters.
+    This is a fallback for state files that do not store those parameters.
     """
     newest = max(
         (result for result in record.history if _shows_parameters(result)), key=lambda each: each.call_id, default=None
@@ -92,7 +97,9 @@ def from_history(record: SavedResource) -> StartParameters | None:
 
 
 def first_step(operation: Operation, started: StartParameters | None) -> ExecutionStep:
-    """Return the first execution step of an operation."""
+    """Return how to make an operation's first agent call: with the requested parameters, or with those with which the
+    resource was started.
+    """
     if operation.action == RELOAD_SERVICE:
         return ExecutionStep.BEFORE_RELOAD
     if started is None:
@@ -113,7 +120,9 @@ def first_step(operation: Operation, started: StartParameters | None) -> Executi
 def next_step(
     step: ExecutionStep, operation: Operation, started: StartParameters | None, outcome: ExecutionOutcome
 ) -> ExecutionStep | None:
-    """Return the step that follows a step with this outcome, or None if the operation is complete."""
+    """Return the next agent call that an operation needs after `step` has ended with `outcome`, or None if the
+    operation is complete.
+    """
     if started is None or not outcome.is_known:
         return None
     match step:
@@ -150,10 +159,12 @@ def operation_for_step(operation: Operation, step: ExecutionStep, started: Start
 
 
 def as_found(operation: Operation, started: StartParameters) -> Operation:
-    """Return a probe or demote operation with the parameter values that the resource was started with.
+    """Return a probe or demote operation with its parameter values replaced by those with which the resource was
+    started.
 
-    The digest in the operation history then reveals any configuration change since the start. Parameters that the
-    request lacks are omitted. They may have belonged only to the start operation, and must not trigger a restart.
+    The digest in the operation history then shows the scheduler whether the configuration has changed since the start.
+    Parameters that `operation` does not have are not added, because they may be specific to the start action and would
+    trigger a needless restart.
     """
     ran = operation_for_step(operation, ExecutionStep.STARTED, started)
     parameters = {name: value for name, value in ran.parameters.items() if name in operation.parameters}
@@ -161,7 +172,10 @@ def as_found(operation: Operation, started: StartParameters) -> Operation:
 
 
 def changed(operation: Operation, started: StartParameters) -> tuple[str, ...]:
-    """Return the sorted names of the parameters that changed since the start, preceded by `agent` if that changed."""
+    """Return the sorted names of the parameters that have changed since the resource was started.
+
+    If the resource's agent has changed too, the list begins with the word "agent".
+    """
     ordered = operation.parameters
     names = {*ordered, *started.parameters} - _OF_OPERATIONS
     differing = tuple(sorted(name for name in names if ordered.get(name) != started.parameters.get(name)))

@@ -25,10 +25,11 @@ class SupervisorChanged(Protocol):
 
 
 class SupervisorLink:
-    """The executor's single connection to its supervisor. Its loss means that the supervisor died.
+    """The executor's connection to its supervisor, the heartbeat daemon.
 
-    The executor never reconnects. It stops all resources, exits and releases its lock. A new supervisor waits for that
-    lock before it starts its own executor.
+    If the connection is lost, the supervisor has died, and the executor does not reconnect. Instead it stops all
+    resources and exits, which releases its lock file. A new supervisor waits for that lock before it starts a new
+    executor.
     """
 
     def __init__(

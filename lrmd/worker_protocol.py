@@ -28,7 +28,10 @@ GO = b"g\n"
 
 
 class AgentCommand(msgspec.Struct, frozen=True):
-    """The command, environment and user for an agent process, passed in the request file."""
+    """The command, environment and user with which to run an agent.
+
+    The executor passes them to the worker process in a file.
+    """
 
     module: str
     """The module of a built-in Python agent. Empty for external programs."""

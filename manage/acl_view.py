@@ -24,9 +24,9 @@ _NAMESPACE = "http://clusterlabs.org/ns/pacemaker/access/"
 
 
 def show_access(document: Document, subject: Subject, request: Request, form: str) -> str:
-    """Return the result of a query, annotated with the user's permissions. Raises `NotFoundError`.
+    """Return the result of a CIB query, annotated with the user's ACL permissions.
 
-    ACLs are evaluated even if they are disabled.
+    The permissions are shown as if ACLs were enabled, even when they are not. Raises `NotFoundError`.
     """
     view = _View(Access(document, subject), form, children=not request.no_children)
     lines = [f"<!-- ACLs as evaluated for user {subject.user} -->"]

@@ -103,9 +103,10 @@ def check_custom_certificate(pem: bytes, node: str) -> list[str]:
 
 
 def names_in(pem: bytes, ca: bytes) -> list[str]:
-    """Return the names in an HTTPS certificate, or an empty list if it expires soon or another CA issued it.
+    """Return the subject alternative names of an HTTPS certificate.
 
-    Raises `InvalidCertificate` if the CA certificate cannot be read.
+    Return an empty list if the certificate must be replaced because it is invalid, expires soon or was not issued by
+    `ca`. Raises `InvalidCertificate` if the CA certificate cannot be read.
     """
     try:
         issuer = x509.load_pem_x509_certificate(ca)

@@ -58,9 +58,10 @@ class Backend(ABC):
         return self._known[1]
 
     def has_configuration_of(self, cib: Element) -> bool:
-        """Return whether `cib` is this backend's cached CIB and the configuration has not changed since it was parsed.
+        """Return whether the parsed CIB `cib` still has the current configuration.
 
-        Raises BackendError.
+        This is true only if `cib` is the object that `parsed` has cached, and the configuration has not changed since
+        then. Raises BackendError.
         """
         known = self._known
         return known is not None and known[1].root is cib and _configuration(known[0]) == _configuration(self.read())
@@ -143,7 +144,10 @@ class FileBackend(Backend):
         return _try_locally(_document(self.content(), self._path), writes, _subject(self._user))
 
     def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
-        """Answer queries without loading the code for writes, because agents and scripts query often."""
+        """Run read-only queries against the CIB file and return their results.
+
+        Agents and scripts query often, so this method saves time by not importing the modules that handle writes.
+        """
         document = _document(self.read(), self._path)
         return _convert_errors(lambda: tuple(queries.query(document, request) for request in requests))
 
@@ -232,7 +236,10 @@ class LiveBackend(Backend):
         return tried
 
     def is_filtered(self) -> bool:
-        """Ask the controller, which sends the user's restrictions at the start of a subscription."""
+        """Ask the controller whether ACLs may hide part of the CIB from the user.
+
+        The controller reports the user's restrictions at the start of a CIB subscription.
+        """
         if not (self._user or os.geteuid() or names_server()):
             return False  # ACLs never apply to root.
         try:

@@ -33,7 +33,10 @@ def configuration_differences(before: bytes, after: bytes, names: tuple[str, str
 
 
 def exact_differences(before: Element, after: Element, names: tuple[str, str], obscure: tuple[str, ...]) -> list[str]:
-    """Return a masked diff of two CIBs in crm syntax, or in XML if crm syntax does not show their difference."""
+    """Return a diff of two CIBs, with secrets masked.
+
+    The diff uses crm syntax. If the CIBs look the same in crm syntax, it uses XML instead.
+    """
     old, new = (_with_masks(serialise(without_status(each)), obscure) for each in (before, after))
     if old == new:
         roots = map(configuration_in, (before, after))

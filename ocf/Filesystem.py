@@ -100,7 +100,10 @@ _BLOCK = mmap.PAGESIZE
 
 
 def check_by_reading(mount: Mount) -> None:
-    """Read the first block of the mount's block device, if it has one. Raise AgentError on failure."""
+    """Test a mounted filesystem by reading the first block of its device. Raise AgentError on failure.
+
+    A filesystem without a block device is not tested.
+    """
     # Use the mounted device. The configured name may refer to another device by now.
     device = mount.source
     try:
@@ -161,10 +164,10 @@ def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
 
 
 def _directory(call: Call) -> str:
-    """Return the mount point as it appears in the kernel's mount table.
+    """Return the mount point as it appears in the kernel's mount table, with symbolic links resolved.
 
-    Resolving symbolic links hangs on an unresponsive file server. It is therefore done only if nothing is mounted on
-    the directory, and with a timeout.
+    Resolving links can hang on an unresponsive file server. It is therefore skipped if the configured path is already
+    in the mount table, and otherwise limited by a timeout.
     """
     given = os.path.normpath(call.text("directory"))
     if mounted_at(read_mounts(), given) is not None:
@@ -327,7 +330,10 @@ def _stop_timeout_s(call: Call) -> float:
 
 
 def _mount_root(call: Call) -> str | None:
-    """Return the subvolume or subdirectory that the mount options select, or None if they give only a subvolume id."""
+    """Return the btrfs subvolume or the subdirectory that the mount options select.
+
+    Return None if the path is unknown because the options give only a subvolume ID.
+    """
     part: str | None = "/"
     for option in _options(call):
         name, _, value = option.partition("=")

@@ -184,7 +184,10 @@ def _wanted(call: Call) -> WantedAddress:
 
 
 def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """Return this instance's address. With unique_clone_address, the instance number is added to `ip`."""
+    """Return the virtual IP of this resource instance.
+
+    With `unique_clone_address`, this is the `ip` parameter incremented by the clone instance number.
+    """
     try:
         ip = ipaddress.ip_address(call.text("ip"))
         number = call.meta("clone") if call.flag("unique_clone_address") else ""
@@ -194,9 +197,10 @@ def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
 
 
 def _tolerate_invalid_address(handler: agent.Handler, nothing: Exit) -> agent.Handler:
-    """Wrap a stop or probe handler so that it treats an unusable address as a stopped resource.
+    """Wrap a stop or probe handler so that a resource with an unusable IP address counts as stopped.
 
-    The wrapper returns the exit code `nothing` if the address is invalid or its network namespace does not exist.
+    An address is unusable if it is invalid or its network namespace does not exist. In that case, the wrapper returns
+    the exit code given in the argument `nothing`.
     """
 
     def guarded(call: Call) -> Exit:
@@ -253,7 +257,10 @@ def _kernel(call: Call) -> Kernel:
 
 
 def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
-    """Return the kernel's entries for the address, limited to the configured interface if there is one."""
+    """Return the kernel's address entries that match the virtual IP.
+
+    If an interface is configured, search only there.
+    """
     found = kernel.addresses(wanted.ip)
     if not found or not wanted.nic:
         return [each for each in found if each.index != LOOPBACK]
@@ -263,13 +270,16 @@ def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
 
 
 def _record(call: Call, wanted: WantedAddress) -> Path:
-    """Return the file in which a start records the interface index and prefix length of the address that it adds."""
+    """Return the path of the state file in which the start action saves the virtual IP's interface index and prefix
+    length.
+    """
     return call.state_directory / f"IPaddr2-{wanted.ip}@{Path(call.text('network_namespace')).name}.state"
 
 
 def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
-    """Return why an IP address is considered one of the machine's own addresses, or "" if it is the resource's virtual
-    IP.
+    """Return the reason why an IP address belongs to the machine itself and not to this resource.
+
+    Return an empty string if the address is the resource's virtual IP.
     """
     if read_state(_record(call, wanted)) == f"{address.index} {address.prefix}":
         return ""
@@ -281,9 +291,9 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 
 
 def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address]) -> None:
-    """Fail if the virtual IP is one of this node's permanent addresses.
+    """Fail the action if the virtual IP is one of this node's permanent addresses.
 
-    The exit code also prevents the resource from starting on other nodes.
+    The error is fatal, so the cluster does not try to start the resource on another node either.
     """
     for address in addresses:
         if reason := _why_foreign(call, wanted, address):
@@ -381,7 +391,10 @@ def _add(
 
 
 def _announce(call: Call, station: arp.AddressBinding) -> None:
-    """Announce the address once before the start completes, and repeat the announcement in the background."""
+    """Announce the virtual IP to the local network with gratuitous ARP or an IPv6 neighbour advertisement.
+
+    The first announcement is sent before the start action completes. The repetitions are sent in the background.
+    """
     count = call.number("arp_count")
     if count <= 0:
         return
@@ -457,7 +470,10 @@ def _report_kernel_errors(handler: agent.Handler) -> agent.Handler:
 
 
 def warm_up() -> None:
-    """Query the kernel once, so that pyroute2 loads its decoders before the executor forks for each operation."""
+    """Send one netlink query, so that pyroute2 loads its message decoders in advance.
+
+    The processes that the executor forks for agent operations then do not have to load them again.
+    """
     with Kernel() as kernel:
         kernel.addresses("127.0.0.1")
         kernel.interface("lo")

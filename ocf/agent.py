@@ -92,8 +92,10 @@ class Call:
         self.tolerant = tolerant
 
     def strict(self) -> "Call":
-        """Return a copy of this invocation that rejects invalid parameter values, as a start does, instead of using
-        defaults.
+        """Return a copy of this agent invocation in which an invalid parameter value raises an error, as it does during
+        a start.
+
+        A tolerant invocation would use the parameter's default instead.
         """
         return Call(self._parameters, self._environ)
 

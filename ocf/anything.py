@@ -29,9 +29,9 @@ _MARK = "OCF_RESOURCE_INSTANCE"
 
 
 def _state(call: Call) -> Path:
-    """Return the state file that records the process.
+    """Return the path of the state file that identifies the process that the agent started.
 
-    The path is not configurable, so that a wrong parameter cannot hide a running process.
+    The path is not configurable. Otherwise, a wrong parameter could make a running process appear stopped.
     """
     return call.state_directory / f"anything-{call.instance}.state"
 
@@ -45,7 +45,11 @@ def _recorded_process(call: Call) -> Process | None:
 
 
 def _running(call: Call) -> Process | None:
-    """Return the process that the agent started or, failing that, a process of the same program from the pid file."""
+    """Return the resource's running process.
+
+    This is normally the process that the agent started. If there is none, use the process in the pid file, provided
+    that it runs the configured program.
+    """
     noted = _recorded_process(call)
     if noted is not None and processes.lives(noted):
         return noted
@@ -106,7 +110,10 @@ def _check_node(call: Call) -> Exit:
 
 
 def _require_free_pidfile(call: Call) -> None:
-    """Fail if the pid file belongs to something else. The start would overwrite it, and the stop would remove it."""
+    """Fail the action if another program uses the configured pid file.
+
+    Starting this resource would overwrite that file, and stopping it would remove the file.
+    """
     path, noted = _pidfile(call), _recorded_process(call)
     if not call.text("pidfile") or (noted is not None and processes.pid_in(path) == noted.pid):
         return
@@ -139,7 +146,11 @@ def _start(call: Call) -> Exit:
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
-    """Start the program in a new session. A shell running as the user parses the options and opens the logs."""
+    """Start the program in a new session.
+
+    It is launched through a shell that runs as the configured user. The shell parses the command-line options and opens
+    the log files.
+    """
     user = _user(call)
     logs = call.text("logfile") or os.devnull, call.text("errlogfile")
     for log in filter(None, logs):

@@ -90,7 +90,7 @@ def _validate(call: Call) -> None:
 
 
 def _check(call: Call, found: RunningServer) -> None:
-    """Fetch and check the page that is configured for the monitor's depth."""
+    """Fetch and check the web page that is configured for the monitor's check level (OCF_CHECK_LEVEL)."""
     if call.check_level >= 10:
         _deeper_check(call, found).run(PAGE_S)
         return

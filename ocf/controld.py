@@ -27,7 +27,10 @@ _NO = ("false", "no", "off", "n", "0")
 
 
 def _is_control_daemon(program: str) -> bool:
-    """Return whether a program is dlm_controld or a variant. A stop signals every process of the configured name."""
+    """Return whether a program name is dlm_controld or a variant of it.
+
+    Other names are unsafe to configure, because the stop action signals every process with the configured name.
+    """
     return re.match(r"((dlm|gfs)_)?controld", Path(program).name) is not None
 
 
@@ -104,9 +107,10 @@ def _prepare_kernel() -> None:
 
 
 def _stop(call: Call) -> Exit:
-    """Send SIGTERM to dlm_controld until it exits.
+    """Send SIGTERM to dlm_controld repeatedly until it exits.
 
-    The daemon ignores the signal while it has lockspaces. SIGKILL is never used, because it would orphan them.
+    The daemon ignores SIGTERM while DLM lockspaces exist. SIGKILL is never used, because it would leave those
+    lockspaces in the kernel without a daemon to manage them.
     """
     deadline = time.monotonic() + call.limit_s * _TIMEOUT_FRACTION
     while processes.end(_daemons(call), [(signal.SIGTERM, 1.0)]):

@@ -66,7 +66,7 @@ def _configured() -> list[Export]:
 
 
 def _find_export(wanted: Export, table: Collection[Export]) -> Export | None:
-    """Find an export in the export table, where exportfs lists a host under its canonical name."""
+    """Find an NFS export in an export table, allowing for exportfs listing the client under its canonical host name."""
     client = wanted.client.replace("[", "").replace("]", "")
     here = [each for each in table if each.directory == wanted.directory]
     for export in here:
@@ -104,16 +104,19 @@ def _state(call: Call) -> Path:
 
 
 def _recorded_exports(call: Call) -> list[Export]:
-    """Return the exports that a start recorded in the state file. The parameters may have changed since."""
+    """Return the NFS exports that the start action saved in the state file.
+
+    They differ from the configured exports if the parameters were changed after the start.
+    """
     lines = (read_state(_state(call)) or "").splitlines()
     return [Export(*line.split("\t", 1)) for line in lines if "\t" in line]
 
 
 def _permanent(call: Call) -> list[Export]:
-    """Return those of the resource's exports that are active because /etc/exports lists them.
+    """Return the resource's NFS exports that were activated through /etc/exports rather than by the cluster.
 
-    Exports that the cluster started are excluded. They are recognised by this agent's state file or, if the upstream
-    exportfs agent started them, by the resource's fsid.
+    An export counts as activated by the cluster if this agent's state file lists it, or if it has the resource's fsid.
+    The fsid check covers exports that the upstream exportfs agent started.
     """
     table, noted = _exported(), _recorded_exports(call)
     return [
@@ -151,7 +154,10 @@ def _check_node(call: Call) -> Exit:
 
 
 def _exportfs(*arguments: str) -> str:
-    """Run exportfs and return its error message, or "" on success. It exits with 0 after some errors."""
+    """Run exportfs and return its error message, or "" on success.
+
+    The exit status alone is not reliable, because exportfs exits with 0 after some errors.
+    """
     try:
         done = subprocess.run(
             [_PROGRAM, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
@@ -167,7 +173,10 @@ def _fsid(call: Call, number: int) -> str:
 
 
 def _options(call: Call, number: int) -> str:
-    """Return the options for an export. Each additional directory gets the next higher fsid."""
+    """Return the exportfs options for one export.
+
+    If the resource exports several directories, they get consecutive fsids.
+    """
     fsid = _fsid(call, number)
     others = _FSID.sub("", call.text("options")).strip(", ")
     return f"{others},fsid={fsid}" if others else f"fsid={fsid}"

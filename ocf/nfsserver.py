@@ -66,7 +66,7 @@ def _serves() -> bool:
 
 
 def _is_bound(call: Call) -> bool:
-    """Return whether the NFS state directory is the shared one, nfs_shared_infodir."""
+    """Return whether the shared directory `nfs_shared_infodir` is mounted on the node's NFS state directory."""
     try:
         return STATE.samefile(call.text("nfs_shared_infodir"))
     except OSError:
@@ -74,9 +74,11 @@ def _is_bound(call: Call) -> bool:
 
 
 def _cannot_have_started(call: Call) -> bool:
-    """Return whether the parameters are invalid and there is no sign of a start.
+    """Return whether this resource cannot have started the NFS server, so that any running server is not the
+    resource's.
 
-    In that case, a running NFS server does not belong to the resource.
+    This is the case if the parameters are invalid, and neither the systemd drop-in nor the bind mount that a start
+    creates exists.
     """
     try:
         call.strict().check()
@@ -158,9 +160,10 @@ def _write_drop_ins(scope: str) -> None:
 
 
 def _remove_drop_ins() -> None:
-    """Remove the systemd ordering drop-ins before a stop.
+    """Remove the systemd drop-ins that order the NFS units relative to the cluster. Call this before stopping NFS.
 
-    Otherwise, during a shutdown, the units would wait for heartbeat.service, which is waiting for this stop.
+    Otherwise, a system shutdown would deadlock: the NFS units would wait for heartbeat.service to stop, while
+    heartbeat.service waits for this resource to stop.
     """
     if files := [_drop_in(unit) for unit in _UNITS if _drop_in(unit).exists()]:
         for file in files:

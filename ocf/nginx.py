@@ -26,7 +26,10 @@ _STATUS_PAGE = "/nginx_status"
 
 
 def _arguments(call: Call, extra: str = "") -> list[str]:
-    """Return nginx's command-line arguments. `extra` is merged into the user's -g option, since only one is allowed."""
+    """Return nginx's command-line arguments.
+
+    The directives in `extra` are merged into the user's -g option, because nginx accepts only one such option.
+    """
     options = split_parameter(call, "options")
     if "-g" in options[:-1]:
         where = options.index("-g")
@@ -77,7 +80,7 @@ def _validate(call: Call) -> None:
 
 
 def _check(call: Call, found: RunningServer) -> None:
-    """Run the additional health check, if any, that OCF_CHECK_LEVEL selects."""
+    """Run the additional health check for the monitor's OCF_CHECK_LEVEL. Do nothing if that level has no such check."""
     if call.check_level >= 30:
         _run_command(call)
     elif call.check_level >= 20 and (file := call.text("test20conffile")):

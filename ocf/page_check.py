@@ -26,7 +26,10 @@ class Check:
     user: str = ""
 
     def run(self, limit_s: float) -> None:
-        """Fetch the page. Raise AgentError if the request fails or no line matches."""
+        """Fetch the web page.
+
+        Raise AgentError if the request fails or no line of the page matches the regular expression.
+        """
         try:
             page = fetch(self.url, limit_s, self.user)
         except PageError as error:
@@ -57,9 +60,10 @@ def check_url(name: str, text: str) -> None:
 
 
 def read_check(path: Path, name: str, server: str) -> Check:
-    """Read the named check from a file, or the first check if `name` is empty. Raise AgentError on failure.
+    """Read the definition of an HTTP health check from a file. Raise AgentError on failure.
 
-    `server` is the base URL to use if the check gives only a path.
+    `name` selects the check. If it is empty, the first check in the file is used. `server` is the base URL for a check
+    that gives only a path.
     """
     try:
         lines = path.read_text(encoding="utf-8").splitlines()

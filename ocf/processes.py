@@ -42,7 +42,7 @@ def text_of(known: Process) -> str:
 
 
 def read_process(text: str | None) -> Process | None:
-    """Parse the output of `text_of`. Return None for any other text."""
+    """Parse a process identity that `text_of` serialised for a state file. Return None if the text is invalid."""
     words = (text or "").split()
     if len(words) != 3 or not (is_number(words[0]) and is_number(words[1])):
         return None
@@ -61,9 +61,9 @@ def pid_in(path: Path) -> int:
 
 
 def successor_in(path: Path, noted: Process | None) -> Process | None:
-    """Return the process that a pid file names, unless the pid is that of `noted`, which is known to have exited.
+    """Return the process that has replaced the exited process `noted`, according to a pid file.
 
-    A pid file from before the last boot is ignored.
+    Return None if the file still holds the old pid, or was written before the last boot.
     """
     pid = pid_in(path)
     if not pid or (noted is not None and pid == noted.pid):
@@ -98,7 +98,8 @@ def program_of(pid: int) -> str:
 def session_of(leader: Process, is_ours: Callable[[int], bool]) -> list[Process]:
     """Return the processes in a daemon's session, even if the daemon itself has exited.
 
-    Each process must also pass `is_ours`, because the session id can be reused once all its processes have exited.
+    The predicate `is_ours` filters out unrelated processes. It is needed because a session ID can be reused after the
+    session has ended.
     """
     present = process(leader.pid)
     if present is not None and present != leader:

@@ -18,9 +18,10 @@ def delete_score() -> None:
 
 
 def _call(*arguments: str) -> None:
-    """Run crm_attribute and print any error to standard error.
+    """Run crm_attribute to change the promotion score, and print any error to standard error.
 
-    An error does not fail the action: the service itself works, and scores are not needed outside a cluster.
+    An error does not fail the agent's action, because the service itself still works. The agent may also be running
+    outside a cluster, where no score is needed.
     """
     if wrong := call_tool(TOOL, *arguments):
         sys.stderr.write(f"{wrong}\n")

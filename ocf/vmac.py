@@ -63,8 +63,8 @@ def _interface(name: str) -> KernelInterface | None:
 def _ours(call: Call) -> KernelInterface | None:
     """Return the configured macvlan interface if this agent created it, otherwise None.
 
-    The agent sets certain sysctls before it brings the interface up, so an interface that is up without them is not the
-    agent's.
+    The agent sets `arp_ignore` and `accept_local` before it brings its interface up. An interface that is up with
+    neither sysctl set was therefore created by another program.
     """
     found = _interface(call.text("name"))
     if found is None or found.kind != "macvlan" or found.mac.hex(":") != _mac(call):
@@ -78,9 +78,9 @@ def _setting(interface: str, name: str) -> Path:
 
 
 def _parent_settings_file(call: Call) -> Path:
-    """Return the file that lists the parent interface's sysctls that were changed from 0.
+    """Return the state file that lists the sysctls that the agent has enabled on the macvlan's parent interface.
 
-    All resources on the interface share the file. The last one to stop restores the settings.
+    All resources on that interface share the file. The last of them to stop resets the sysctls to 0.
     """
     return call.state_directory / f"vmac-{call.text('nic')}.settings"
 

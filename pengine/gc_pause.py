@@ -10,9 +10,9 @@ import gc
 
 
 def paused_gc() -> _Pause:
-    """Return a context manager that disables garbage collection, then restores it and collects the new objects.
+    """Return a context manager that disables garbage collection for a block, and runs a collection at its end.
 
-    Do urgent work, such as sending the reply, before leaving the block.
+    That collection takes time, so do urgent work, such as sending the scheduler's result, inside the block.
     """
     return _Pause()
 

@@ -82,7 +82,10 @@ class Action(msgspec.Struct, array_like=True):
 
 
 class Synapse(msgspec.Struct, array_like=True):
-    """An action and the ids of the actions that must be confirmed first. `actions` always has one element."""
+    """An entry of the transition graph: one action, and the IDs of the actions that must complete before it.
+
+    `actions` always has exactly one element.
+    """
 
     id: int
     priority: int
@@ -91,7 +94,7 @@ class Synapse(msgspec.Struct, array_like=True):
 
 
 class Graph(msgspec.Struct, array_like=True):
-    """A transition: its synapses and the settings for executing them."""
+    """A transition graph: the actions with their dependencies (synapses), and the settings for executing them."""
 
     transition_id: int
     cluster_delay_ms: int

@@ -22,7 +22,9 @@ _NODE_TASKS = ("stonith", "do_shutdown")
 def without_in_flight_conflicts(
     graph: Graph, cluster: Cluster, components: Components, busy: Collection[Busy]
 ) -> Graph:
-    """Return the graph without the actions that depend on the operations in `busy`."""
+    """Return the transition graph without the actions that must wait for `busy`, the operations that are still in
+    progress.
+    """
     if not busy:
         return graph
     held: set[str] = set()
@@ -56,7 +58,8 @@ def without_in_flight_conflicts(
 def _component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
     """Return the component (set of resources linked by constraints) that a resource belongs to.
 
-    An implicit resource belongs to the component of its bundle, or of the resource that hosts its guest node.
+    A resource that is generated for a bundle belongs to the bundle's component. A guest node's connection belongs to
+    the component of the resource that hosts the guest.
     """
     found = components.containing(name)
     resource = cluster.by_id.get(name)
@@ -84,7 +87,10 @@ def _waits(
 
 
 def _without(synapses: tuple[Synapse, ...], waiting: list[int]) -> tuple[Synapse, ...]:
-    """Remove the given actions and all their successors. Return nothing if only pseudo-actions would remain."""
+    """Return a transition's actions without those in `waiting` and those that depend on them.
+
+    The result is empty if only pseudo-actions would remain.
+    """
     after: dict[int, list[int]] = {}
     for synapse in synapses:
         for needed in synapse.inputs:

@@ -49,7 +49,9 @@ A component that loses its capacity is rescheduled, and may displace others in t
 
 
 class IncrementalScheduler:
-    """Schedules successive states of one CIB, skipping each set of linked resources (component) that needs no actions.
+    """Runs the scheduler on successive states of one CIB, skipping the resources that need no actions.
+
+    Resources are skipped in whole components. A component is a set of resources that are linked by constraints.
 
     Invariant: every component in `_resting` was in its desired state in the last run. `_nodes` holds that run's node
     states, and `_taken` holds the placement of all other resources.
@@ -82,9 +84,9 @@ class IncrementalScheduler:
         return other
 
     def decide(self, state: ClusterState, now: int) -> Outcome:
-        """Run the scheduler incrementally, and return an outcome with the same transition as a full run.
+        """Run the scheduler, skipping resources that need no actions. The transition is the same as in a full run.
 
-        Its placements, scores and log of score changes omit the resources that were skipped.
+        The placements, scores and log of score changes in the result omit the skipped resources.
         """
         last, before = self._last, self._components
         self._last = None  # if this run fails, the next one is a full run
@@ -113,7 +115,8 @@ class IncrementalScheduler:
     def _decide_part(
         self, state: ClusterState, now: int, components: Components, awake: set[str], tries: int = _TRIES
     ) -> Outcome | None:
-        """Schedule only the sets of linked resources named in `awake`.
+        """Run the scheduler on only some components (sets of resources linked by constraints), whose names are in
+        `awake`.
 
         Return None if a full scheduler run turns out to be necessary.
         """
@@ -169,9 +172,9 @@ class IncrementalScheduler:
         resting: dict[str, SettledComponent],
         confirmed: Collection[str] = (),
     ) -> Cluster:
-        """Build the scheduler's cluster model for an incremental run.
+        """Build the scheduler's cluster model for an incremental run, leaving out the resources that need no actions.
 
-        It contains only the resources being scheduled, and those instances of skipped clones that must stop.
+        If only some instances of a clone must stop, the model contains just those instances.
         """
         part = _partial_state(state, components, resting, self._nodes)
         departures = _departures(state, resting, self._nodes)
@@ -279,7 +282,10 @@ def _without(status: NodeStatus, asleep: set[str]) -> NodeStatus:
 def _departures(
     state: ClusterState, resting: dict[str, SettledComponent], nodes: list[NodeFacts]
 ) -> dict[str, PartialClone]:
-    """Return the instances to stop or promote in otherwise skipped clones, by clone id."""
+    """Return the clone instances that must be stopped or promoted, keyed by clone ID.
+
+    This covers the clones whose other instances an incremental scheduler run can skip.
+    """
     indices = {node.name: node.index for node in nodes}
     order = [indices[status.name] for status in state.node_status if status.name in indices]
     return {rest.left_out[0].name: rest.departure(order) for rest in resting.values() if rest.moving}

@@ -95,8 +95,9 @@ class Outcome(msgspec.Struct):
 def schedule(state: ClusterState, now: int, *, sanitized: bool = False, complete: bool = False) -> Outcome:
     """Compute the placement of all resources and the transition graph, without modifying `state`.
 
-    `now` is in seconds since the epoch. With `sanitized`, changes that affect only secret parameters are ignored, for
-    CIBs whose secrets were masked. For `complete`, see `decide`.
+    `now` is in seconds since the epoch. Set `sanitized` for a CIB whose secrets were masked, so that changes to secret
+    parameters are ignored. Set `complete` to also create optional actions for resources that are already in their
+    desired state.
     """
     return finish(read_cluster(state, now, sanitized=sanitized), complete=complete)
 

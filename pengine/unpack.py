@@ -36,9 +36,10 @@ Tags = dict[str, tuple[str, ...]]
 
 
 def unpack(document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> ClusterState:
-    """Parse a CIB document and return its state, which takes ownership of the document.
+    """Parse a CIB document into a `ClusterState`. The caller must not modify the document afterwards.
 
-    Dates without a UTC offset are interpreted in `zone`. For `as_run`, see `ClusterState`.
+    Dates without a UTC offset are interpreted in `zone`. If `as_run` is true, the state is scheduled as in a live
+    Pacekeeper cluster, instead of reproducing Pacemaker's results.
     """
     return LiveDocument(document, zone, as_run=as_run).state()
 
@@ -49,14 +50,17 @@ def unpack_element(root: Element, zone: tzinfo = UTC, *, as_run: bool = False) -
 
 
 class LiveDocument(Source):
-    """A CIB document that receives patches, and its parsed state. Only changed elements are parsed again.
+    """Keeps a CIB document and its parsed state up to date as patches arrive. Only changed elements are parsed again.
 
-    Patches apply to the document as stored. If its schema is old, a converted copy of the configuration is parsed. That
-    copy is rebuilt, and everything is parsed again, whenever the configuration changes.
+    If the document uses an old schema, patches are applied to the original, but an upgraded copy of the configuration
+    is parsed. Each configuration change then requires a new copy and a full parse.
     """
 
     def __init__(self, document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
-        """Take ownership of the document. Raise `SchemaError` if it is unusable."""
+        """Start tracking a CIB document, which the caller must not modify afterwards.
+
+        Raise `SchemaError` if it is unusable.
+        """
         self._document = document
         self._zone = zone
         self._as_run = as_run
@@ -66,7 +70,7 @@ class LiveDocument(Source):
         self._reset_reader(*_in_current_schema(document.root))
 
     def _reset_reader(self, configured: Element, told: tuple[str, ...]) -> None:
-        """Create a new reader with empty caches."""
+        """Replace the CIB parser with a new one, discarding all cached results."""
         root = self._document.root
         self.changes = ElementChanges()
         self._claim = root.get("validate-with", "")
@@ -82,10 +86,10 @@ class LiveDocument(Source):
         return self._document
 
     def update(self, patch: Patch) -> None:
-        """Apply a patch. On failure, raise `PatchError` or `OldDataError` and leave the document unchanged.
+        """Apply a patch to the CIB. On failure, raise `PatchError` or `OldDataError` and leave the document unchanged.
 
-        The patch's digest is not verified. It covers the whole CIB, including the status, and computing it would cost
-        more than everything else. Compare `configuration_digest` instead.
+        The patch's digest is not verified, because hashing the whole CIB, including the status, would be too slow. To
+        detect divergence, compare `configuration_digest` with the sender's value.
         """
         document = self._document
         mark = document.mark()
@@ -102,7 +106,9 @@ class LiveDocument(Source):
         return self._reader.state(self, self._conversion_warnings)
 
     def _refresh_conversion(self) -> None:
-        """Repeat the schema conversion if the configuration has changed, and reset the reader if necessary."""
+        """If the configuration has changed, convert it to the current schema again, and discard any outdated parse
+        results.
+        """
         root = self._document.root
         claim = root.get("validate-with", "")
         if claim == self._claim and not self._configuration_changed_since(self._seen_at):
@@ -168,7 +174,7 @@ def _in_current_schema(root: ChangeableElement) -> tuple[Element, tuple[str, ...
 class DocumentReader:
     """Builds a `ClusterState` from the sections of a CIB.
 
-    If `changes` is given, parsed elements are cached and reused while they are valid. See
+    If the reader is given a change tracker (`changes`), it caches parsed elements until they change. See
     `pengine.document.parse_cache`.
     """
 
@@ -181,9 +187,10 @@ class DocumentReader:
         *,
         as_run: bool = False,
     ) -> None:
-        """Create a reader for the `cib` element `root`.
+        """Create a parser for the `cib` element `root`.
 
-        If `configured` is given, the configuration is read from that element instead, which must not change afterwards.
+        `configured` is an optional copy of the CIB, converted to the current schema, from which the configuration is
+        read instead. That copy must not be modified afterwards.
         """
         self._as_run = as_run
         self._root = root

@@ -36,14 +36,14 @@ class ApplyPatch(msgspec.Struct, frozen=True, tag="patch"):
 
 
 class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
-    """A request to run the scheduler. `now` is in seconds since the epoch.
+    """A request from the controller to run the scheduler. `now` is in seconds since the epoch.
 
-    `version` (admin_epoch, epoch, num_updates) and `configuration` (`Document.configuration_digest`) optionally
-    identify the sender's CIB. The worker refuses the request if its own CIB is older, or has different content for the
-    same configuration version.
+    The optional fields `version` (admin_epoch, epoch, num_updates) and `configuration`
+    (`Document.configuration_digest`) identify the controller's CIB. The scheduler worker rejects the request if its own
+    CIB is older, or has the same configuration version but different content.
 
-    `busy` lists the operations in flight. Actions that depend on them are omitted (see
-    `pengine.in_flight_action_filter`).
+    `busy` lists the operations that are still in progress. Actions that must wait for them are left out of the
+    transition (see `pengine.in_flight_action_filter`).
     """
 
     request: int
@@ -84,7 +84,8 @@ class Look(msgspec.Struct, frozen=True, tag="look"):
 class Trace(msgspec.Struct, frozen=True, tag="trace"):
     """A request to the scheduler worker to find out why resources were stopped or demoted, or nodes fenced.
 
-    Each request runs the scheduler at most once, so the sender repeats it until the reply contains the causes.
+    The search can take several scheduler runs, but the worker performs at most one per request. The controller
+    therefore repeats the request until the reply contains the causes.
     """
 
     interruptions: tuple[Interruption, ...]

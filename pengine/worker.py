@@ -38,11 +38,11 @@ UNSEEN_MAX = 20_000
 
 
 class Worker:
-    """Handles the controller's requests in order.
+    """The scheduler worker, which keeps a copy of the CIB and handles the controller's requests in order.
 
-    Invariant: the worker has either a CIB that includes all patches received since it was loaded, or an error that
-    explains why it has none. Patches are applied on arrival. The changed elements are parsed later, once for all
-    patches, when the state is needed.
+    Invariant: the worker either has a CIB with all received patches applied, or has recorded the error that made the
+    CIB unusable. Patches are applied to the XML on arrival, but the changed elements are parsed only when the cluster
+    state is needed.
     """
 
     def __init__(self, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
@@ -170,11 +170,11 @@ class Worker:
         return wire.Seen(str(document.version), tuple(found), results)
 
     def _difference(self, document: LiveDocument, request: wire.Schedule) -> str:
-        """Describe how the worker's CIB differs from the controller's, or return "" if they match.
+        """Describe how the scheduler worker's CIB differs from the controller's, or return "" if they match.
 
-        The status is compared only by version, because each patch leads from one exact version to the next. A patched
-        configuration is also compared by digest. A configuration that was loaded whole came from the controller and
-        needs no check. The worker's CIB may be newer than the requested version.
+        The versions are always compared, and the worker's may be newer. This is enough for the status section, because
+        each patch applies to exactly one version. The configuration digest is compared too, but only if patches have
+        changed the configuration since the controller sent the full CIB.
         """
         ours, theirs = document.version, CibVersion(*request.version)
         if ours < theirs:

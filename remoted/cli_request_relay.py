@@ -49,9 +49,10 @@ class ToolRelay:
         self._holding: asyncio.TimerHandle | None = None
 
     def owner_changed(self, owner: Callable[[ToolBytes], None] | None) -> None:
-        """Resend the pending tool requests to `owner`, the cluster member that now runs this remote node's connection.
+        """Resend the unanswered requests of command-line tools to `owner`, the cluster node now connected to this
+        remote node.
 
-        If `owner` is None, keep them queued.
+        If no cluster node is connected, `owner` is None and the requests stay queued.
         """
         if self._owner is not None:
             for tool in self._tools.values():
@@ -83,7 +84,7 @@ class ToolRelay:
             tool.connection.close()
 
     async def serve(self, connection: unix_sockets.Connection) -> None:
-        """Serve one tool until it disconnects."""
+        """Relay the requests of one local command-line tool to the cluster, until the tool disconnects."""
         if not await _is_permitted(connection):
             connection.set_frame_limit(REQUEST_BYTES_MAX)
             text = f"on a remote node, only {describe_permitted_users(Privilege.ACT_FOR)} may use the cluster tools"
@@ -140,7 +141,10 @@ _NO_OWNER = "no cluster node is connected to this machine; run 'crm status' on a
 
 
 async def _is_permitted(connection: unix_sockets.Connection) -> bool:
-    """Return whether the user may use the tools. Recognizing hacluster takes a name lookup, which may block."""
+    """Return whether the connecting user may run cluster tools on this remote node.
+
+    The `hacluster` account is looked up in a separate thread, because the lookup may block.
+    """
     return may(connection.who, Privilege.ACT_FOR) or connection.peer.uid in await asyncio.to_thread(trusted_accounts)
 
 

@@ -23,9 +23,9 @@ UNIT = "pacekeeper-remoted.service"
 
 
 def run(directories: NodeDirectories) -> int:
-    """Stop all resources after the remote daemon has exited, if necessary, and return the exit code.
+    """Stop the resources that are left running after the remote node daemon has exited, and return the exit code.
 
-    It is necessary if the cluster relies on this node to stop its own resources, unless the daemon is about to be
+    This is done only if the cluster relies on this node to stop its own resources, and the daemon is not about to be
     restarted.
     """
     file = LeaseFile(directories.run)
@@ -43,7 +43,10 @@ def run(directories: NodeDirectories) -> int:
 
 
 def _restart_follows() -> bool:
-    """Return whether a working daemon was killed and will be restarted. systemd.exec(5) defines SERVICE_RESULT."""
+    """Return whether the remote node daemon was killed and systemd will restart it.
+
+    The cause of the exit is read from the environment variable SERVICE_RESULT; see systemd.exec(5).
+    """
     was_killed = os.environ.get("SERVICE_RESULT") in ("signal", "watchdog", "oom-kill")
     return was_killed and systemd_unit.query_unit(UNIT).job != "stop"
 

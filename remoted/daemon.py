@@ -65,7 +65,10 @@ CLAIM_TIMEOUT_S = 10.0
 
 
 class RemoteDaemon:
-    """Passes events to the remote node's core one at a time, and performs the resulting effects."""
+    """The remote node daemon.
+
+    It passes events to the node's state machine one at a time, and performs the requested I/O.
+    """
 
     def __init__(self, directories: NodeDirectories, log: NoteLog, context: ssl.SSLContext, systemd: str) -> None:
         """Set up the remote node daemon.
@@ -123,7 +126,9 @@ class RemoteDaemon:
             await asyncio.wait(others, timeout=CLOSE_S)
 
     def _post(self, event: Event) -> None:
-        """Handle an event immediately, so that no message from a connection can overtake it."""
+        """Pass an event to the remote node's state machine without delay, so that it is handled before any later
+        message.
+        """
         self._events.append(event)
         if len(self._events) > 1:
             return

@@ -28,10 +28,11 @@ class MemberGone(msgspec.Struct, frozen=True, tag=True):
 
 
 class LifeBegan(msgspec.Struct, frozen=True, tag=True):
-    """Event: the remote node has begun a new incarnation, whose executor starts with no operation history.
+    """Event: the remote node starts afresh, with an executor that has no operation history.
 
-    This is the first event. It occurs again whenever the executor has exited after an instruction to stop all
-    resources. A crashed executor is restarted within the same incarnation. Incarnation numbers are never reused.
+    Each such start is called an incarnation and has a number that is never reused. This is the daemon's first event. It
+    occurs again whenever the executor has exited after an instruction to stop all resources. Restarting a crashed
+    executor does not begin a new incarnation.
     """
 
     life: int
@@ -42,7 +43,7 @@ class StopAsked(msgspec.Struct, frozen=True, tag=True):
 
 
 class SelfStopFinished(msgspec.Struct, frozen=True, tag=True):
-    """The executor has run the stops of all resources and exited."""
+    """Event: the remote node's executor has run the stop action of every resource and has exited."""
 
 
 Event = (
@@ -72,9 +73,9 @@ class EndLink(msgspec.Struct, frozen=True, tag=True):
 
 
 class OwnerChanged(msgspec.Struct, frozen=True, tag=True):
-    """Route tool requests through this connection, or through none if `link` is 0.
+    """An instruction to forward the requests of local command-line tools over the cluster connection `link`.
 
-    `node` is this node's cluster name.
+    `link` is 0 if no cluster node is connected. `node` is this remote node's name in the cluster.
     """
 
     link: int
@@ -82,9 +83,9 @@ class OwnerChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Effect: make the executor stop all resources and exit.
+    """An instruction to make the remote node's executor stop all resources and exit.
 
-    If `ends` is set, the daemon then exits too. Otherwise it begins a new incarnation with a fresh executor.
+    If `ends` is true, the daemon then exits too. Otherwise the daemon starts a new executor with no operation history.
     """
 
     reason: str
@@ -93,10 +94,11 @@ class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
 
 
 class LeaseChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: save the lease that limits how long this node runs resources without contact to the cluster.
+    """An instruction to save the lease, which limits how long this node may run resources while disconnected from the
+    cluster.
 
-    A restarted daemon reads the saved lease. Also pass the fallback deadline `Lease.backstop_at` to the executor and to
-    systemd.
+    The saved lease survives a restart of the daemon. The deadline `Lease.backstop_at` is also passed to the executor
+    and to systemd, as a fallback in case the daemon cannot enforce the lease.
     """
 
     lease: Lease

@@ -17,9 +17,9 @@ ANSWER = Agents(0, ())
 
 
 class HangWatch:
-    """Detects that an executor process has hung.
+    """Detects that the remote node's executor process has hung.
 
-    It uses the same timeouts as a cluster member's controller, which exclude time during which the machine was paused.
+    The timeouts are the same as on a cluster node. Time during which the whole machine was paused does not count.
     """
 
     def __init__(self, pid: int) -> None:
@@ -32,7 +32,7 @@ class HangWatch:
         self._heard = True
 
     async def until_it_hangs(self, ask: Callable[[ListAgents], None]) -> None:
-        """Poll the executor through `ask`, and return once it has stopped responding."""
+        """Wait until the executor stops responding. The callback `ask` is called periodically to request a response."""
         step, starved = self._patience.step(boottime_ms()), starved_ms(self._pid)
         while True:
             ask(QUESTION)

@@ -38,9 +38,11 @@ _ENDS = {"exit code 0": exit_codes.OK, "exit code 1": exit_codes.ERROR}
 
 
 def kill_orphaned_executor(directories: NodeDirectories) -> None:
-    """Kill the executor of an earlier daemon, because nothing would notice if it hung.
+    """Kill an executor process that a previous run of the daemon left behind, because it is no longer monitored for
+    hangs.
 
-    Its running agents survive. The next executor waits for them and completes the stops.
+    Resource agents that are running are not killed. The next executor waits for them and finishes stopping the
+    resources.
     """
     lock = directories.run / "lrmd.lock"
     with contextlib.suppress(OSError, ValueError):
@@ -49,15 +51,18 @@ def kill_orphaned_executor(directories: NodeDirectories) -> None:
 
 
 class ExecutorProcess:
-    """Starts and restarts the executor.
+    """Starts the remote node's executor process, and restarts it when it exits.
 
-    The remote node's state machine always learns of an executor's exit before it gets any event from the next one.
+    The exit of one executor is always reported to the node's state machine before any event from the next executor.
     """
 
     def __init__(
         self, directories: NodeDirectories, output: Path, post: Callable[[Event], None], note: Callable[[Note], None]
     ) -> None:
-        """Prepare to run the executor process, with `output` as its log file."""
+        """Create the supervisor of the executor process, but do not start the executor yet.
+
+        The executor logs to the file `output`.
+        """
         self._directories = directories
         self._post = post
         self._note = note
@@ -74,7 +79,7 @@ class ExecutorProcess:
         self._talking = asyncio.Lock()
 
     async def run(self) -> int:
-        """Keep an executor running until it has stopped for the daemon's shutdown. Return the exit code."""
+        """Run the executor, restarting it as needed, until the daemon shuts down. Return the exit code."""
         async with await unix_sockets.serve(self._directories.heartbeat_socket, self._attached):
             while True:
                 self._incarnation = max(self._incarnation + 1, time.time_ns() // 1_000_000)
@@ -86,9 +91,10 @@ class ExecutorProcess:
                     return code
 
     def send(self, message: ControllerToExecutor) -> None:
-        """Send a message to the executor, or drop the message if no executor is connected.
+        """Send a message to the executor.
 
-        In that case, the remote node's state machine already knows of the disconnection.
+        If no executor is connected, the message is dropped. This is safe, because the remote node's state machine has
+        already been notified of the disconnection.
         """
         if self._client is not None:
             self._client.send(Hello(CONTROLLER, message.generation) if isinstance(message, Hello) else message)

@@ -39,7 +39,10 @@ class LeaseState(Enum):
 
 
 class Lease(msgspec.Struct, frozen=True):
-    """The lease that limits how long a remote node runs resources without contact to a cluster that has no fencing."""
+    """A time limit on how long a remote node may run resources after it loses contact with the cluster.
+
+    It is used in clusters that have no fencing.
+    """
 
     state: LeaseState = LeaseState.NONE
     ends_at: int = 0
@@ -47,7 +50,9 @@ class Lease(msgspec.Struct, frozen=True):
 
     @property
     def is_held(self) -> bool:
-        """Whether the lease has an expiry time."""
+        """Whether the remote node holds a lease, and so must stop its resources unless the cluster renews the lease in
+        time.
+        """
         return self.state is LeaseState.HELD
 
     @property
@@ -57,8 +62,9 @@ class Lease(msgspec.Struct, frozen=True):
 
     @property
     def backstop_at(self) -> int:
-        """The time at which the executor and systemd enforce the lease's expiry if this daemon has not, or 0
-        for never.
+        """The fallback deadline for stopping resources after the lease has expired, or 0 if there is none.
+
+        If this daemon has not acted by then, the executor and systemd enforce the stop.
         """
         return self.ends_at + BACKSTOP_MS if self.is_held else 0
 
@@ -67,9 +73,10 @@ class Lease(msgspec.Struct, frozen=True):
         return self.state is LeaseState.REVOKED or (self.is_held and now >= self.ends_at)
 
     def after_beat(self, beat: Beat, now: int, *, is_fresh: bool) -> Lease:
-        """Return the lease updated for a heartbeat from the cluster member that controls this node.
+        """Return the lease as updated by a heartbeat from the cluster node that controls this remote node.
 
-        The lease is extended only if the heartbeat is fresh and that member is allowed to run resources.
+        An existing lease is extended only if that cluster node is allowed to run resources and `is_fresh` is true. A
+        heartbeat is not fresh if it may have been waiting in a backlog.
         """
         if self.state is LeaseState.REVOKED:
             return self
@@ -84,7 +91,7 @@ class Lease(msgspec.Struct, frozen=True):
         return NO_LEASE if self.is_held else self
 
     def after_self_stop(self) -> Lease:
-        """Return the lease after the executor has run all its stops and exited."""
+        """Return the new lease state for when the executor has run the stop action of every resource and exited."""
         return NO_LEASE if self.state is LeaseState.REVOKED else self
 
 

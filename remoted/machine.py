@@ -88,7 +88,10 @@ class _Owner:
 
 
 class RemoteMachine:
-    """The state machine of a remote node. `remoted.events` defines its events and effects."""
+    """The state machine of a remote node.
+
+    `remoted.events` defines its input events and the instructions that it returns.
+    """
 
     def __init__(self, lease: Lease = NO_LEASE) -> None:
         """Create the state machine of a remote node.
@@ -209,8 +212,9 @@ class RemoteMachine:
         self._out += [ToMember(link, Owned(reason)), EndLink(link)]
 
     def _disown(self, reason: str) -> None:
-        """Disconnect the cluster member that controls this remote node, if any, and send it `reason` unless that is
-        empty.
+        """Disconnect the cluster node that controls this remote node. Do nothing if none is connected.
+
+        A non-empty `reason` is sent to that node first.
         """
         owner, self._owner = self._owner, None
         if owner is None:
@@ -232,10 +236,10 @@ class RemoteMachine:
             self._end(leave_running=True)
 
     def _on_request(self, order: ToMachine, *, current: bool) -> None:
-        """Handle a request from the DC.
+        """Handle a request from the DC on a remote node.
 
-        Action requests that were issued before this node last joined are dropped, because the DC already treats them as
-        failed.
+        A request to run an action is dropped if it was issued before this node last joined the cluster, because the DC
+        already treats that action as failed.
         """
         if isinstance(order, Recorded):
             if current:
@@ -306,9 +310,10 @@ class RemoteMachine:
         )
 
     def _send_to_owner(self, message: MachineToMember) -> None:
-        """Send a message to the cluster member that controls this node, if this node has joined the cluster through it.
+        """Send a message to the cluster node that controls this remote node.
 
-        Otherwise drop the message, because the next join reports the same information.
+        The message is dropped if this node has not joined the cluster over that connection yet. Nothing is lost,
+        because the node reports the same information when it joins.
         """
         if self._owner is not None and self._owner.joined:
             self._out.append(ToMember(self._owner.link, message))

@@ -17,7 +17,7 @@ class _Need:
 
 
 class SecretNeeds:
-    """Tracks the operations that use secrets, and their results."""
+    """Determines which resources still need their secret parameters on a remote node, by tracking their operations."""
 
     def __init__(self) -> None:
         self._needs: dict[str, _Need] = {}
@@ -39,7 +39,11 @@ class SecretNeeds:
             self._drop_if_over(order.resource)
 
     def finished(self, result: Finished) -> None:
-        """Record an operation's result. A resent result may be older than a pending request for the same action."""
+        """Update which secrets are still needed, now that an operation has finished.
+
+        The executor may resend an old result. Such a result must not be mistaken for the result of a newer request for
+        the same action.
+        """
         operation = result.operation
         need, key = self._needs.get(operation.resource), (operation.action, operation.interval_ms)
         if need is None or operation.interval_ms:

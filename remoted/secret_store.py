@@ -15,7 +15,11 @@ from remoted.secret_lifetimes import SecretNeeds
 
 
 class SecretStore:
-    """Manages the files of received secrets. Secrets for a request that is not executed are never written."""
+    """Stores the secret parameters that a remote node receives from the cluster in files, for as long as they are
+    needed.
+
+    Secrets are written only if the operation that they were sent for is actually executed.
+    """
 
     def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
         self._directories = directories
@@ -46,7 +50,10 @@ class SecretStore:
             self._sweep()
 
     def clear(self) -> None:
-        """Remove all secrets while no executor runs. The executor keeps its own copy for resources left running."""
+        """Delete all stored secret parameters. Call this only while no executor is running.
+
+        Resources that were left running are not affected, because the executor keeps its own copy of their secrets.
+        """
         self._needs, self._written = SecretNeeds(), set()
         shutil.rmtree(self._directories.run / RECEIVED_SECRETS_DIRECTORY, ignore_errors=True)
 

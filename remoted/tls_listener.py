@@ -35,7 +35,10 @@ def bind(port: int) -> socket.socket:
 
 
 class MemberListener:
-    """Performs TLS handshakes, and passes each authenticated connection to `linked` before any message is read."""
+    """Accepts TLS connections from cluster nodes on a remote node.
+
+    Each authenticated connection is passed to the callback `linked` before any message is read from it.
+    """
 
     def __init__(
         self,

@@ -36,9 +36,10 @@ class DeviceRun:
 
 
 class DeviceRuns:
-    """Numbers and queues agent calls. Each call ends once, and any later result for it is ignored.
+    """A queue of fence agent calls, each identified by a run number.
 
-    Calls are queued per device, because most devices reject or mishandle a second session.
+    Calls are queued per device, because most devices reject or mishandle concurrent sessions. A result that arrives
+    after its call has ended is ignored.
     """
 
     def __init__(self) -> None:
@@ -74,7 +75,10 @@ class DeviceRuns:
         return started, effects
 
     def _has_place(self, device: Device) -> bool:
-        """Return whether a device is below its action limit. Metadata calls do not count."""
+        """Return whether a fence device can take another call under `pcmk_action_limit`.
+
+        Metadata calls do not count.
+        """
         limit = device.action_limit
         busy = [
             run
@@ -88,9 +92,10 @@ class DeviceRuns:
         return next((n for n, r in self._runs.items() if r.purpose == "metadata" and r.device.agent == agent), None)
 
     def end(self, number: int) -> tuple[DeviceRun | None, list[RunEffect]]:
-        """Remove a finished fence agent call from the queue, and return (call, effects).
+        """Remove a finished fence agent call from the queue. Return the call and the instructions to cancel its timeout
+        timer.
 
-        The call is None if it had already been abandoned.
+        The returned call is None if it had already been abandoned.
         """
         run = self._runs.pop(number, None)
         return run, [CancelTimer(_guard(number))] if run is not None else []

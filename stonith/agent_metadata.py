@@ -75,8 +75,9 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
 
 
 def _is_set(flag: str | None) -> bool:
-    """Return whether an unfencing flag in a fence agent's metadata is set.
+    """Return whether an unfencing flag in a fence agent's metadata is true.
 
-    An invalid value counts as set. At worst, a fenced node then stays powered off, which is safe.
+    An invalid value is treated as true, which is the safe choice. At worst, a fenced node stays off instead of being
+    powered on again.
     """
     return flag is not None and boolean_or(flag, default=True)

@@ -20,7 +20,7 @@ DEFAULT_RETRIES = 2
 
 
 class Chance(Protocol):
-    """A source of random fencing delays. The I/O shell or the simulator supplies the generator."""
+    """A random number generator for fencing delays. The daemon or the simulator supplies the implementation."""
 
     def randint(self, low: int, high: int) -> int:
         """Return a random integer from `low` to `high` inclusive."""
@@ -62,10 +62,12 @@ class Device(msgspec.Struct, frozen=True):
         return self.configured_command(action) or action
 
     def configured_command(self, action: AgentAction) -> str:
-        """Return the command that the configuration substitutes for `action`, or "" if there is none.
+        """Return the agent action that is configured to replace `action`, as with `pcmk_reboot_action`, or "" if there
+        is none.
 
-        The deprecated parameter `action` applies to off and reboot, as in Pacemaker 2.1, but only if it switches the
-        node off. With a value such as `status`, fencing would succeed while the node keeps running.
+        As in Pacemaker 2.1, the deprecated device parameter `action` also replaces `off` and `reboot`. It is ignored
+        unless its value switches the node off. With a value such as `status`, fencing would appear to succeed while the
+        node keeps running.
         """
         deprecated = self.parameters.get("action", "")
         applies = action in ("off", "reboot") and deprecated.lower() in MEANS_OFF

@@ -143,7 +143,9 @@ class Checkup:
                 self._record_status(device, node, reply)
 
     def _reaches(self, device: Device, node: str, listed: _Reply | None) -> bool | None:
-        """Return whether the device can fence a node, or None if a `status` call must decide."""
+        """Return whether a fence device can fence a node, or None if the agent's `status` action must be run to find
+        out.
+        """
         if listed is not None:
             return self._registry.reaches_by_list(device, node, listed.exit_code, listed.output)
         match self._registry.check(device):

@@ -63,7 +63,7 @@ class DeviceQuery:
         return [replace(order, timeout_ms=self._timeout_ms or order.timeout_ms) for order in orders]
 
     def ran(self, event: AgentRan, now: Milliseconds) -> list[RunAgent]:
-        """Take the result of an agent call, and return the calls that follow from it."""
+        """Process the result of a fence agent call, and return the next calls that the query needs."""
         run, _ = self._runs.end(event.run)
         assert run is not None
         if self._inquiry is None:

@@ -47,7 +47,7 @@ class DeviceRegistry:
         self._metadata[device.agent] = parse_metadata(output)
 
     def check(self, device: Device) -> HostCheck:
-        """Return the method for determining which nodes a device can fence."""
+        """Return the `pcmk_host_check` method that is used to determine which nodes a device can fence."""
         return host_check(device, self._known(device))
 
     def reaches_by_list(self, device: Device, target: str, exit_code: int | None, output: str) -> bool | None:
@@ -78,10 +78,13 @@ class DeviceRegistry:
         return agent_parameters(device, self._known(device), target, self._listed.get(device.id, ()))
 
     def timeout_parameters(self, device: Device, wait_ms: int) -> dict[str, str]:
-        """Return the parameters that make an agent wait `wait_ms` for its device, unless a timeout is configured.
+        """Return a `power_timeout` parameter that makes a fence agent wait `wait_ms` for its device.
 
-        Under Pacemaker, agents disable their own timeout (see their disable_timeout parameter). Configurations from
-        Pacemaker therefore set only the cluster's timeout for a slow device.
+        The result is empty if the agent has no such parameter, or if the administrator has configured the agent's
+        timeout.
+
+        This supports slow devices in configurations from Pacemaker. Those set only the cluster's timeout, because fence
+        agents disable their own timeout under Pacemaker (see their `disable_timeout` parameter).
         """
         is_said = any(name.replace("-", "_") in ("power_timeout", "disable_timeout") for name in device.parameters)
         if is_said or "power_timeout" not in self._known(device).parameters:
@@ -91,10 +94,11 @@ class DeviceRegistry:
     def alternatives(
         self, target: str, action: FenceAction, usable: list[Device], *, on_target: bool, is_up: bool
     ) -> list[Alternative]:
-        """Return the alternative step sequences that perform an action, in the order in which to try them.
+        """Return the possible ways to perform a fencing action, in the order in which to try them. Each is a list of
+        agent calls.
 
-        `on_target` means that this node is the target. `is_up` means that the target is a member, so `on` can only be
-        unfencing. Raises UnreadableLevel.
+        `on_target` is true if the local node is the target. `is_up` is true if the target is a cluster member, in which
+        case `on` means unfencing rather than powering on. Raises UnreadableLevel.
         """
         metadata = {device.agent: self._known(device) for device in usable}
         if action == "on" and is_up and (steps := unfencing(usable, metadata)):

@@ -7,9 +7,10 @@ from stonith.host_mapping import in_static_list
 
 
 class DeviceSearch:
-    """A search for the devices that can fence one target, with its results and pending calls.
+    """A search for the devices that can fence one target node.
 
-    An inconclusive `list` call is followed by `status`. A device that never gives a clear result is not used.
+    If a fence agent's `list` action gives no clear answer, its `status` action is tried. If that is also unclear, the
+    device is not used.
     """
 
     def __init__(self, device_registry: DeviceRegistry, runs: DeviceRuns, job: int, target: str) -> None:

@@ -55,9 +55,9 @@ class WatchdogPromise(msgspec.Struct, frozen=True):
 
 
 class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
-    """Event: lists the other nodes that have promised to reset themselves by watchdog when isolated.
+    """Event: reports which other nodes have a watchdog that resets them if they become isolated.
 
-    It follows each membership change.
+    The fencer receives this event after each membership change.
     """
 
     nodes: tuple[WatchdogPromise, ...]
@@ -85,7 +85,10 @@ class FenceRequested(msgspec.Struct, frozen=True, tag=True):
 
 
 class AgentRan(msgspec.Struct, frozen=True, tag=True):
-    """Event: a fence agent finished. `exit_code` is None if it timed out, is missing or its executor died."""
+    """Event: a fence agent call has ended.
+
+    `exit_code` is None if the call timed out, the agent is not installed, or the executor died.
+    """
 
     run: int
     exit_code: int | None
@@ -136,7 +139,8 @@ FencerEvent = (
 
 
 class RunAgent(msgspec.Struct, frozen=True, tag=True):
-    """Effect: run a fence agent once. An `AgentRan` with the same `run` number follows.
+    """An instruction to run a fence agent once. The result is reported in an `AgentRan` event with the same `run`
+    number.
 
     `parameters` contains everything to pass to the agent except `action`.
     """
@@ -150,16 +154,16 @@ class RunAgent(msgspec.Struct, frozen=True, tag=True):
 
 
 class KillAgent(msgspec.Struct, frozen=True, tag=True):
-    """Effect: kill a running fence agent and discard its result."""
+    """An instruction to kill a running fence agent and discard its result."""
 
     run: int
 
 
 class FencingDone(msgspec.Struct, frozen=True, tag=True):
-    """Effect: report the result of a fencing request.
+    """The result of a fencing request, which the fencer reports to the local controller.
 
-    Success requires a device, a watchdog or a manual confirmation. An `id` of 0 reports a successful fencing that was
-    requested by another member, which may be down by now.
+    Fencing succeeds only through a fence device, a watchdog or a manual confirmation. If `id` is 0, the request came
+    from another node, which may be down by now, and the fencing succeeded.
     """
 
     id: int
@@ -174,26 +178,29 @@ class FencingDone(msgspec.Struct, frozen=True, tag=True):
 
 
 class SendFencer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send a message to the fencers in `to`, or to all other members if it is empty."""
+    """An instruction to send a message to the fencers on the nodes in `to`. An empty `to` means all other members."""
 
     to: tuple[str, ...]
     message: FencerMessage
 
 
 class RecordChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a record in the fencing history was added or updated, locally or by another member."""
+    """Notifies the controller that this node or another member has added or updated a record in the fencing history."""
 
     record: FenceRecord
 
 
 class FencedAlive(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node was recorded as fenced although it is running. Its resources are being started elsewhere."""
+    """Notifies the controller that the cluster considers this node fenced, although the node is still running.
+
+    The other nodes are starting this node's resources.
+    """
 
     reason: str
 
 
 class ResetOrdered(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node has to reset itself now, since no device can do it."""
+    """An instruction to reset the local node immediately, because no fence device can fence it."""
 
     reason: str
 

@@ -71,9 +71,11 @@ _ALREADY_FORWARDED = (
 class Fencer:
     """The fencing state machine of one node. It performs no I/O, and all input goes through `handle`.
 
-    Every `FenceRequested` and `ForwardRequest` gets exactly one reply. Fencing succeeds in only three cases. All
-    mandatory agent calls of one fencing level or device exited with status 0 while a job was waiting for them, or the
-    target's watchdog must have fired, or an administrator confirmed that the target is down.
+    Every `FenceRequested` and `ForwardRequest` gets exactly one reply.
+
+    Fencing is reported as successful in only three cases: (1) all mandatory agent calls of one fencing level or device
+    exited with status 0 before the fencer gave up on them; (2) the target's watchdog must have fired by now; (3) an
+    administrator confirmed that the target is down.
     """
 
     def __init__(self, node: str, chance: Chance, life: int = 0) -> None:
@@ -196,15 +198,19 @@ class Fencer:
             self._history.request_from(others)
 
     def _repeat_requests(self, members: tuple[str, ...]) -> None:
-        """Resend the pending requests that were forwarded to these members. They detect duplicates by key."""
+        """Resend the unanswered fencing requests that were forwarded to `members`.
+
+        This is safe, because each request has a unique key by which the receiver recognises a duplicate.
+        """
         for job in self._jobs.values():
             if job.stage is JobStage.FORWARDED and job.asked[-1] in members:
                 self._out.append(SendFencer((job.asked[-1],), self._forward_request(job)))
 
     def _cancel_for_restarted_targets(self) -> None:
-        """Cancel automatic fencing of nodes that have rejoined as a new incarnation, if no device has started.
+        """Cancel the automatic fencing of nodes that have restarted and rejoined, unless a fence device has begun to
+        act.
 
-        The node reports its resources when it joins, and the DC requests fencing again if necessary.
+        Such a node reports its resources when it joins, and the DC requests fencing again if necessary.
         """
         for job in list(self._jobs.values()):
             if not job.begun and not job.by_people and self._has_restarted(job.target, job.life):
@@ -329,10 +335,11 @@ class Fencer:
         self._note("notice", "fence.asked", text, target=target, action=action, client=client)
 
     def _start_queued_jobs(self) -> None:
-        """Start queued jobs, at most one per target, or one in total without concurrent fencing.
+        """Start queued fencing jobs. Only one job runs per target, or only one in total if concurrent fencing is
+        disabled.
 
-        This runs at the end of each event and never while a job is finishing, because a started job may finish
-        immediately.
+        Call this after an event has been fully handled, not while another job is being completed. A new job can finish
+        immediately, which would re-enter the completion code.
         """
         while (job := self._startable()) is not None:
             self._start(job)
@@ -415,7 +422,8 @@ class Fencer:
     def _start_runs(self) -> None:
         """Start the queued fence agent calls whose devices are free.
 
-        A success counts for the incarnation of the target that is known now, and not for one that starts later.
+        The target's current incarnation (run of its cluster software) is recorded in the job. If the target restarts
+        later, a successful call does not prove that the new incarnation was fenced.
         """
         runs, effects = self._runs.start(self._now)
         self._out += effects
@@ -427,9 +435,10 @@ class Fencer:
                     self._begin(job)
 
     def _begin(self, job: FencingJob) -> None:
-        """Record that a fencing job may reset its target from now on.
+        """Mark a fencing job as started, which means that it may reset its target at any time.
 
-        A success counts for the incarnation of the target that is known now.
+        Also record the target's current incarnation (run of its cluster software). A success does not cover a later
+        incarnation.
         """
         job.begun = True
         job.life = max(job.life, self._generations.get(job.target, 0))
@@ -460,9 +469,10 @@ class Fencer:
             self._continue_after(job, self._device_delay_ms(job))
 
     def _forward(self, job: FencingJob) -> None:
-        """Ask the next member to perform a fencing job, or fall back to watchdog fencing if none is left.
+        """Forward a fencing job to the next cluster member that has not tried it. If all have tried, use watchdog
+        fencing.
 
-        If the device configuration has changed, retry on this node first.
+        If the fence device configuration has changed in the meantime, retry on this node first.
         """
         if not job.by_people and self._has_restarted(job.target, job.life):
             self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
@@ -496,11 +506,11 @@ class Fencer:
     # Watchdog fencing
 
     def _fall_back_to_watchdog(self, job: FencingJob) -> None:
-        """Fall back to watchdog fencing after all devices and members have failed, or fail the job if that is
+        """Use watchdog fencing after no member could fence the target with a device. Fail the job if that is
         impossible.
 
-        If another member forwarded the request, that member waits for the watchdog instead, unless it is the fencing
-        target.
+        A job that another member forwarded here also fails, because that member waits for the watchdog itself. The
+        exception is a request that came from the target node.
         """
         by_target = any(
             isinstance(each, RemoteWaiter) and is_same_node(each.sender, job.target) for each in job.waiters
@@ -599,7 +609,10 @@ class Fencer:
                 self._settle(run, None, "", "the executor that ran the agent died")
 
     def _track_orphaned_run(self, run: DeviceRun) -> None:
-        """Record that an agent's result was lost, so its device may still fence the target until the timeout."""
+        """Record that the result of a fence agent call was lost.
+
+        The device may still fence the target until the call times out.
+        """
         job = self._jobs.get(run.job)
         if run.purpose == "act" and run.action != "on" and run.started is not None and job is not None:
             self._unanswered[run.number] = job.target
@@ -733,9 +746,9 @@ class Fencer:
             self._satisfy(job, device, by)
 
     def _satisfy(self, done: FencingJob, device: str, by: str) -> None:
-        """After a successful fencing, also complete the queued jobs that it has made unnecessary.
+        """After a successful fencing, also complete the queued fencing jobs that it has made unnecessary.
 
-        These have the same action, and target the same or an earlier incarnation of the fenced node.
+        These are jobs with the same action and target, unless they are for a later incarnation (restart) of the target.
         """
         for other in list(self._jobs.values()):
             same = is_same_node(other.target, done.target) and other.action == done.action != "on"

@@ -4,10 +4,10 @@ from stonith.fencing_plan import Alternative, DeviceStep
 
 
 class FencingAttempt:
-    """The remaining steps of a fencing attempt, with the current step first.
+    """One attempt to fence a node, held as a queue of the remaining fence agent calls (steps).
 
-    A step is removed only if it succeeds or is optional. Optional steps power the target on after all devices have
-    confirmed that it is off. The target is therefore fenced once no step remains.
+    A step is removed only if it succeeds or is optional. The only optional steps are those that power the target on
+    after all devices have switched it off. An empty queue therefore means that the target has been fenced.
     """
 
     def __init__(self, alternative: Alternative, timeout_ms: int) -> None:
@@ -34,17 +34,20 @@ class FencingAttempt:
 
     @property
     def is_decisive(self) -> bool:
-        """Whether the current step is the last mandatory one. The target may keep running until this step."""
+        """Whether the current fence agent call is the last mandatory one of the attempt.
+
+        The target may survive the earlier calls, for example if it has redundant power supplies.
+        """
         return sum(not step.may_fail for step in self._steps) == 1 and not self._steps[0].may_fail
 
     @property
     def uses_full_timeout(self) -> bool:
-        """Whether the fence agent should wait for its device for all the remaining time, instead of using its own
-        timeout.
+        """Whether to extend the fence agent's own timeout to all the time that remains for this step.
 
-        Normally this is so only for the last of several tries. Earlier tries keep the agent's timeout, because an agent
-        that gives up waiting for a broken machine to power on still reports success. SBD always gets the full time,
-        because it powers nothing on and needs its full delay on each try.
+        Normally only the last of several tries is extended. The agent's own timeout is better for earlier tries: if a
+        broken machine does not power on again, the agent stops waiting and still reports the fencing as successful.
+
+        For SBD, every try is extended, because SBD powers nothing on and always needs its full delay.
         """
         step = self._steps[0]
         return self.tries >= max(2, step.device.attempts(step.action)) or step.device.agent == "fence_sbd"

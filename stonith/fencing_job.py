@@ -15,7 +15,8 @@ from stonith.messages import FenceRecord
 class JobStage(Enum):
     """The stages of a fencing job, in their usual order.
 
-    FORWARDED can follow any earlier stage, and each alternative may have its own DELAYING stage before ACTING.
+    A job can go to FORWARDED from any earlier stage. DELAYING and ACTING can repeat for each fencing level or device
+    that is tried.
     """
 
     QUEUED = "queued"

@@ -9,7 +9,11 @@ from stonith.device import MEANS_OFF, Device, FenceAction, TopologyLevel
 
 
 class DeviceStep(msgspec.Struct, frozen=True):
-    """One action on one device. A step with `may_fail` only powers an already fenced node back on."""
+    """One action on one fence device.
+
+    `may_fail` is true if the action only powers an already fenced node back on, so that its failure does not fail the
+    fencing.
+    """
 
     device: Device
     action: FenceAction
@@ -25,11 +29,12 @@ def alternatives(
     levels: list[TopologyLevel] | None,
     metadata: Mapping[str, FenceAgentMetadata],
 ) -> list[Alternative]:
-    """Return the alternative step sequences for an action, in the order in which to try them.
+    """Return the possible ways to perform a fencing action, in the order in which to try them. Each is a list of agent
+    calls.
 
-    `usable` lists the devices that can fence the target, and `metadata` is keyed by agent. If the target has `levels`,
-    each level whose devices are all usable is one alternative. Otherwise each device is one, ordered by priority and
-    then by configuration order.
+    `usable` lists the devices that can fence the target, and `metadata` is keyed by agent. If the target has fencing
+    `levels`, there is one entry for each level whose devices are all usable. Otherwise there is one entry per device,
+    ordered by priority and then by configuration order.
     """
     return [_sequence(devices, action, metadata) for devices in device_sets(usable, levels)]
 
@@ -79,10 +84,10 @@ def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> b
 
 
 def _powers_on_again(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
-    """Return whether a reboot should run this device's `on` action after `off`.
+    """Return whether a reboot should run this fence device's `on` action after `off`.
 
-    It should not if reboot is configured as off, or if the agent cannot reboot. Nor should it if `on` is unfencing,
-    which would restore the target's disk access while its resources start elsewhere.
+    The result is False if reboot is configured as `off`, or if the agent cannot reboot. It is also False if `on` means
+    unfencing, because that would restore the target's disk access while its resources start elsewhere.
     """
     known = metadata[device.agent]
     if known.on_is_unfencing or device.command("reboot").lower() in MEANS_OFF:

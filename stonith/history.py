@@ -14,16 +14,16 @@ MAX_CLEANED = 2 * MAX_RECORDS
 
 
 class FencingHistory:
-    """The fencing records, by key.
+    """This node's copy of the cluster's fencing history, with one record per fencing operation.
 
-    A completed record never changes. A deleted record is not restored, even if a returning or older member still has
-    it.
+    A completed record never changes. A deleted record stays deleted, even if a node that rejoins or runs an older
+    version still has it.
     """
 
     def __init__(self, node: str, out: list[FencerEffect]) -> None:
         """Create an empty fencing history for the local node.
 
-        Effects are appended to `out`, the fencer's effect list.
+        Messages to send and notifications for the controller are appended to `out`, the fencer's output list.
         """
         self._node = node
         self._out = out
@@ -44,7 +44,10 @@ class FencingHistory:
             self._out.append(SendFencer((), ShareRecords((record,), fresh=True)))
 
     def merge(self, said: ShareRecords, going_on: set[str], now: WallSeconds) -> None:
-        """Merge records from another member. `going_on` contains the keys of this node's active jobs."""
+        """Merge fencing records from another member into the history.
+
+        `going_on` holds the keys of the records whose fencing is still in progress on this node.
+        """
         self._forget(said.cleaned)
         for record in said.records:
             if record.origin == self._node and not record.state.is_over and record.key not in going_on:
@@ -54,7 +57,7 @@ class FencingHistory:
                 self._put(record)
 
     def members_changed(self, members: tuple[str, ...], incarnation: int | None) -> None:
-        """Record the current members and the local node's generation."""
+        """Record the current cluster members, and the number that identifies this run of the local messaging layer."""
         self._members, self._incarnation = members, incarnation
 
     def has(self, key: str) -> bool:
@@ -62,11 +65,11 @@ class FencingHistory:
         return key in self._records
 
     def end(self, key: str, *, ok: bool, by: str, device: str, reason: str, life: int, now: WallSeconds) -> bool:
-        """Record the result of a fencing that this node ran for another member, and return whether its record is now
-        final.
+        """Record the result of a fencing that this node performed for another member. Return whether the record is now
+        complete.
 
-        After a failure, the record stays pending as long as the requester is a member, because the requester may ask
-        other nodes.
+        After a failure, the record stays pending while the requesting node is still a member, because that node may ask
+        others to try.
         """
         record = self._records.get(key)
         if record is None or record.state.is_over or (not ok and record.origin in self._members):
@@ -89,7 +92,7 @@ class FencingHistory:
     def request_from(self, others: tuple[str, ...]) -> None:
         """Request the fencing history from other members after this controller has started.
 
-        They send it unasked only when a node joins, and not when just its controller restarts.
+        Members send the history automatically when a node joins, but not when only its controller restarts.
         """
         self._out.append(SendFencer(others, ShareRecords((), asks=True)))
 
@@ -101,8 +104,8 @@ class FencingHistory:
     def greet(self, new: tuple[str, ...], stayed: list[str]) -> None:
         """Send the fencing history to members that have just joined.
 
-        Only one existing member sends the records. Every existing member sends the keys of deleted records, because
-        those lists may differ.
+        Only one of the existing members sends the records. All of them send their list of deleted records, because each
+        may know of different deletions.
         """
         records = self.records() if stayed and min(stayed) == self._node else ()
         if new and (records or self._cleaned):

@@ -58,9 +58,9 @@ def format_host_map(plugs: Mapping[str, str]) -> str:
 
 
 def parse_list_output(output: str) -> tuple[str, ...]:
-    """Return the names in the output of an agent's `list` action, which are all words except power states.
+    """Return the port names and aliases in the output of a fence agent's `list` action.
 
-    Agents print `port`, `port,alias` or `port,alias,state` on each line.
+    Agents print `port`, `port,alias` or `port,alias,state` on each line. The power states are discarded.
     """
     found: dict[str, None] = {}
     for line in output.splitlines():
@@ -86,8 +86,8 @@ def host_check(device: Device, metadata: FenceAgentMetadata) -> HostCheck:
 
 
 def configured_check(device: Device) -> HostCheck | None:
-    """Return the host check method (as in pcmk_host_check) that a device's parameters select, or None if the agent
-    decides.
+    """Return the `pcmk_host_check` method that a device's parameters select, or None if it depends on the agent's
+    metadata.
     """
     explicit = _CHECKS.get(device.parameters.get("pcmk_host_check", "").lower())
     if explicit is None and (device.parameters.get("pcmk_host_list") or device.parameters.get("pcmk_host_map")):
@@ -126,11 +126,11 @@ def device_name_of(device: Device, target: str) -> str:
 def agent_parameters(
     device: Device, metadata: FenceAgentMetadata, target: str | None, listed: tuple[str, ...] = ()
 ) -> dict[str, str]:
-    """Return the parameters for a fence agent call, including the target unless it is None.
+    """Return the parameters for a fence agent call. Cluster parameters such as pcmk_* are omitted.
 
-    Cluster parameters such as pcmk_* are omitted. The target goes into the parameter named by pcmk_host_argument or the
-    metadata, unless the configuration sets that parameter. The spelling in `listed`, the device's own list, is
-    preferred because the device may be case-sensitive.
+    If `target` is given, it is passed in the parameter that `pcmk_host_argument` or the agent's metadata names, unless
+    that parameter is already configured. The device may be case-sensitive, so the target is spelled as in `listed`, the
+    output of the agent's `list` action, if it appears there.
     """
     parameters = {
         name: value

@@ -13,7 +13,10 @@ from stonith.messages import FenceRecord
 
 
 class Instant(msgspec.Struct, frozen=True):
-    """A point in time on both the monotonic clock and the wall clock, since the wall clock can be changed."""
+    """A point in time, recorded on both the wall clock and the monotonic clock.
+
+    The latter is unaffected by clock changes.
+    """
 
     now: Milliseconds
     wall: WallSeconds
@@ -44,7 +47,10 @@ class LastFencingTimes:
         }
 
     def recorded(self, record: FenceRecord, at: Instant | None) -> None:
-        """Process a new or changed fencing record. `at` is None if the time of the change is unknown."""
+        """Update the last fencing times from a new or changed fencing record.
+
+        `at` is the time at which the record changed, or None if that is unknown.
+        """
         if record.state.has_fenced(record.action):
             name = record.target.lower()
             self._ended[name] = max(record.life, self._ended.get(name, 0))
@@ -52,10 +58,11 @@ class LastFencingTimes:
                 self._witnessed[name] = at
 
     def until(self, target: str, present: Instant) -> WallSeconds:
-        """Return the time at which a node last counted as fenced or manually confirmed down, or 0.
+        """Return the time at which a node was last fenced or manually confirmed down, or 0 if it never was.
 
-        Failures of the node up to that time need no further fencing. If the fencing itself brought the node down, it
-        completed before the loss of the node was detected, so the time of that detection is used.
+        A failure of the node at or before this time needs no further fencing. If fencing took down a running node, the
+        cluster notices the loss only after the fencing has completed. That later time is then returned, so that the
+        node is not fenced again.
         """
         name = target.lower()
         instants = [self._witnessed[name]] if name in self._witnessed else []

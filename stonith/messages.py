@@ -16,7 +16,10 @@ MANUAL = "manual"
 
 
 class FencingState(StrEnum):
-    """The state of a fencing operation. Other modules use its properties instead of comparing values."""
+    """The state of a fencing operation.
+
+    Use the methods and properties to test the state, rather than comparing values.
+    """
 
     FAILED = "failed"
     PENDING = "pending"
@@ -46,7 +49,7 @@ class FencingState(StrEnum):
 
     @property
     def verb(self) -> str:
-        """The verb for the sentence "NODE … fenced", such as "was"."""
+        """The verb that expresses this state in a message, such as "was" in "n1 was fenced"."""
         match self:
             case FencingState.FAILED:
                 return "could not be"
@@ -118,9 +121,10 @@ class ShareRecords(msgspec.Struct, frozen=True, tag=True):
 
 
 class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
-    """Asks another member to fence `target`, because the sender is the target or its own attempts failed.
+    """A message that asks another member to fence `target`, because the sender is the target or has failed to fence it.
 
-    The request is resent in every new view until it is answered, because a view change drops undelivered messages.
+    The request is resent after every membership change until it is answered, because such a change drops undelivered
+    messages.
     """
 
     key: str

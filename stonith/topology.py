@@ -12,17 +12,17 @@ from stonith.device import TopologyLevel, is_same_node
 
 
 class UnreadableLevel(ValueError):
-    """A fencing level has an invalid target pattern.
+    """Raised if a fencing level has an invalid `target-pattern`.
 
-    The level might apply to the node being fenced, so it is unknown whether a single device is sufficient.
+    The level cannot safely be ignored. It might apply to the node being fenced, and require several devices to succeed.
     """
 
 
 def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyLevel] | None:
-    """Return a node's levels in the order in which to try them, or None if any single device is sufficient.
+    """Return a node's fencing levels in the order in which to try them.
 
-    As in Pacemaker, levels that name the node take precedence over those that match by pattern or attribute. Raises
-    UnreadableLevel.
+    Return None if the node has no levels, in which case any single device is enough to fence it. As in Pacemaker,
+    levels that name the node take precedence over those that match by pattern or attribute. Raises UnreadableLevel.
     """
     named = [level for level in levels if level.means == "name" and is_same_node(level.target, target)]
     found = named or [level for level in levels if level.means != "name" and _matches(level, target)]

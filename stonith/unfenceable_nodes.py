@@ -18,10 +18,10 @@ Answers = Mapping[str, Iterable[DeviceAnswer]]
 def nodes_without_fencing(
     nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers, devices: Collection[Device] = ()
 ) -> list[str]:
-    """Return the nodes that, according to the fence device tests, no other member can fence.
+    """Return the nodes that no other member can fence, according to the fence device tests.
 
-    Only nodes that another member has tested are considered. A device that a member has not tested yet is judged by its
-    configuration.
+    A node is considered only if another member has test results for it. For a device that has not been tested yet, the
+    configuration determines which nodes it can fence.
     """
     return [
         node
@@ -76,9 +76,10 @@ def device_troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceT
 
 
 def devices_without_targets(nodes: Collection[str], answers: Answers) -> list[str]:
-    """Return the devices that respond but cannot fence any node.
+    """Return the fence devices that respond to tests but cannot fence any node.
 
-    A member does not test fencing of itself, so the result is empty unless every node was tested by another member.
+    This can be concluded only if there are test results for every node, and the result is empty otherwise. The results
+    for a node must come from another member, because no member tests whether it can fence itself.
     """
     if not all(any(not is_same_node(member, node) for member in answers) for node in nodes) and len(nodes) > 1:
         return []

@@ -35,9 +35,10 @@ class WatchdogFencing:
         self._nodes = nodes
 
     def promised(self, target: str, incarnation: int) -> WatchdogPromise:
-        """Return the promise of a node's incarnation to reset itself by watchdog.
+        """Return the guarantee that the node `target` gave to reset itself by watchdog if it becomes isolated.
 
-        Raises NotCertain if there is no such promise that can be relied on.
+        `incarnation` identifies the run of the node's cluster software that is being fenced. Raises NotCertain if there
+        is no reliable guarantee for that run.
         """
         if not self._wanted_ms:
             raise NotCertain

@@ -140,7 +140,11 @@ class _EditTransfer:
         self._document.update_attributes(original, changed)
 
     def _arrange(self, parent: Element, wanted: Element) -> None:
-        """Make the children of `parent` match those of `wanted`, its edited copy. Hidden children are kept."""
+        """Make the children of `parent` in the real CIB match the children of `wanted`, the user's edited copy of
+        `parent`.
+
+        Children that ACLs hide from the user are kept.
+        """
         gone: dict[tuple[str, str | None], list[Element]] = {}
         for child in list(parent):
             shown = self._shown.get(child)
@@ -197,7 +201,10 @@ class _EditTransfer:
             self._arrange(original, wanted)
 
     def _hidden(self, parent: Element, wanted: Element) -> Element | None:
-        """Return the hidden child of `parent` that has the same tag and id as `wanted`, if any."""
+        """Return the child of `parent` that ACLs hide from the user and that has the same tag and id as `wanted`.
+
+        Return None if there is no such child.
+        """
         if is_comment(wanted):
             return None
         alike = (child for child in parent.iterchildren(name_of(wanted)) if child.get("id") == wanted.get("id"))

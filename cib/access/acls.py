@@ -81,9 +81,10 @@ class Access:
         return not any(mark is Mark.WRITE for mark, _ in self.permissions)
 
     def marked_in(self, document: Document) -> tuple[Marks, Marks]:
-        """Return two maps from the elements of `document` to the ACL permissions that apply to them.
+        """Return two dicts that map the elements of `document` to the user's ACL permissions.
 
-        The first holds the direct XPath matches. The second also denies the elements that refer to denied elements.
+        The first dict has only the elements that a permission's XPath matches. The second adds a deny permission for
+        every element that refers to a denied element.
         """
         listed: Marks = {}
         for mark, xpath in self.permissions:
@@ -94,9 +95,9 @@ class Access:
         return listed, marks
 
     def sees_all(self, document: Document) -> bool:
-        """Return whether the user may read everything.
+        """Return whether the user may read the whole CIB.
 
-        A user with any deny permission may not, even if that permission matches no element yet.
+        Any deny permission makes the result False, even if the permission matches no element yet.
         """
         return self.rights_of(document.root).read and not any(mark is Mark.DENY for mark, _ in self.permissions)
 
@@ -137,7 +138,10 @@ def access_for(document: Document, subject: Subject) -> Access | None:
 
 
 def restrictions_for(document: Document, subject: Subject) -> Part | None:
-    """Return a summary of a restricted user's write access, or None if the user may read everything."""
+    """Return a summary of the objects that the user may write, for a user who may read only part of the CIB.
+
+    Return None if the user may read the whole CIB.
+    """
     access = access_for(document, subject)
     if access is None or access.sees_all(document):
         return None

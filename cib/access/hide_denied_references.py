@@ -35,7 +35,10 @@ _MEMBERS = {tag: (kind.members, kind.least) for tag, kind in OBJECTS.items() if 
 
 
 def deny_references(document: Document, marks: Marks) -> None:
-    """Extend `marks`, the ACL permissions per element, to deny each element that would reveal denied configuration."""
+    """Also deny access to the elements that would reveal denied configuration by referring to it.
+
+    `marks` maps each element to its ACL permissions.
+    """
     configuration = document.section("configuration")
     denied = [element for element, mark in marks.items() if Mark.DENY in mark and not _is_in_skipped_section(element)]
     if configuration is None or not denied:
@@ -61,9 +64,9 @@ class _ReferenceHider:
                     self._references.setdefault(identity, []).append(element)
 
     def follow(self, denied: list[Element]) -> None:
-        """Hide all elements that refer to a denied element or its descendants.
+        """Hide from the user all elements that refer to an ACL-denied element or its descendants.
 
-        Also hide any container that is then left with too few visible members.
+        If a parent element then has fewer visible children than it requires, hide the parent too.
         """
         waiting = list(denied)
         while waiting:
@@ -100,7 +103,9 @@ class _ReferenceHider:
                 yield from self._ids(child)
 
     def _has_too_few_members(self, element: Element) -> bool:
-        """Return whether a container has fewer visible members than it requires."""
+        """Return whether ACLs hide so many children of an element that fewer than the required number remain
+        visible.
+        """
         name, least = _MEMBERS[name_of(element)]
         members = [] if self._is_hidden(element) else list(element.iterdescendants(name))
         return bool(members) and sum(not self._is_hidden(member) for member in members) < least

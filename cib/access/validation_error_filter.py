@@ -46,7 +46,10 @@ def _names_and_values(root: Element) -> Iterator[str]:
 
 
 def _without_others(report: Report) -> Report:
-    """Return a validation message without its line number and without details about other elements."""
+    """Return a copy of a validation message for a user who is restricted by ACLs.
+
+    The copy omits the line number and details about other elements, which may be hidden from the user.
+    """
     text = report.text
     if report.code == "id.duplicate":
         text = f"the id '{report.value}' is already in use"

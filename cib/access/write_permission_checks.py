@@ -31,9 +31,10 @@ _MORE_RIGHTS = "make a change that would widen their own permissions"
 
 
 def check_changes(access: Access, document: Document, entries: list[JournalEntry]) -> Access | None:
-    """Raise `AccessDeniedError` unless the ACLs allow the changes in `entries`, the newest journal entries.
+    """Check a user's changes to the CIB against the ACLs, and return the user's permissions after the changes.
 
-    `access` holds the user's permissions before the changes. Return the permissions after them.
+    `entries` lists the changes, from the end of the undo journal. `access` holds the permissions before the changes.
+    Raise `AccessDeniedError` if a change is forbidden.
     """
     following = access_for(document, access.subject)
     judgement = _WriteCheck(access, document, entries, following)
@@ -133,7 +134,7 @@ class _WriteCheck:
         return rights
 
     def _rights_after(self, element: Element) -> Rights:
-        """Return the rights that the user's previous permissions grant to the element in its new state."""
+        """Return the user's rights to a changed element, according to the ACLs that were in force before the change."""
         return rights_in(self._marks, element)
 
     def _check_replacement(self, old: Element, successor: Element | None) -> None:
@@ -181,7 +182,7 @@ class _WriteCheck:
     # Privilege escalation
 
     def compare_rights(self, following: Access | None) -> None:
-        """Raise `AccessDeniedError` if the change widens the user's own permissions without authority."""
+        """Raise `AccessDeniedError` if a user who may not edit the ACLs would gain rights through the change."""
         if self._access.permissions and not _is_tighter(following, self._access):
             self._check_escalation()
         for element in {**self._access.listed, **self._listed}:
@@ -239,6 +240,9 @@ def _comments(element: Element) -> list[str | None]:
 
 
 def _is_bare(element: Element) -> bool:
-    """Return whether an element is only a wrapper: outside the ACL section, with no comment or attribute but an id."""
+    """Return whether an element is only a wrapper for its children.
+
+    A wrapper has no comments, has no attributes except `id`, and is outside the ACL section.
+    """
     bare = all(name == "id" for name in element.attrib) and not _comments(element)
     return bare and not any(above.tag == "acls" for above in (element, *element.iterancestors()))

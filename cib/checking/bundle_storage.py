@@ -15,7 +15,7 @@ _MOUNT_OPTIONS = ("-v", "--volume", "--mount")
 
 
 def check_bundle_storage(document: Document, options: ClusterOptions) -> Iterator[Report]:
-    """Yield a warning for each promotable bundle that can promote an empty replica."""
+    """Yield a warning for each promotable bundle whose storage settings allow a replica without data to be promoted."""
     for bundle in document.root.iterfind("configuration/resources/bundle[primitive]"):
         for runtime in bundle.iterchildren("podman", "docker"):
             if text := _risk(bundle, runtime, _hosts(document, options, bundle.get("id", ""))):

@@ -25,7 +25,10 @@ _SERIAL = "serialize"
 
 
 class Wait(msgspec.Struct, frozen=True):
-    """An edge of the ordering graph: the action event `then` cannot occur until an action of `resource` has."""
+    """An edge of the ordering graph.
+
+    `then`, the beginning or end of an action, must wait for an action of `resource`.
+    """
 
     resource: str
     then: ActionEvent
@@ -62,10 +65,10 @@ def _add(waits: Waits, before: ActionEvent, then: ActionEvent, cause: Element | 
 
 
 def _add_implicit_edges(waits: Waits, resource: Element) -> None:
-    """Add the orderings that a resource has without any constraint to the ordering graph.
+    """Add a resource's implicit orderings, which need no constraint, to the ordering graph.
 
-    Each action begins before it ends, and a start precedes a promote. The actions of a group or clone enclose those of
-    its members, and the members of an ordered group start in sequence.
+    Each action begins before it ends, and a start precedes a promote. An action of a group or clone begins before its
+    members' actions and ends after them. The members of an ordered group start in sequence.
     """
     name = resource.get("id", "")
     _add(waits, (name, "start"), (name, "start."))
@@ -173,7 +176,9 @@ def _is_order(cause: Element | None) -> bool:
 
 
 def _blocked_events(waits: Waits) -> set[ActionEvent]:
-    """Return the action events in the ordering graph that can never occur, because they are in or after a loop."""
+    """Return the events (beginnings and ends of actions) that can never occur, because they are part of an ordering
+    loop or wait for one.
+    """
     awaited = Counter(wait.then for each in waits.values() for wait in each)
     left = {*waits, *awaited}
     coming = [moment for moment in waits if not awaited[moment]]

@@ -49,8 +49,8 @@ class Files:
     def write(self, name: str, content: bytes) -> None:
         """Create a file and sync its content, after removing any existing file of that name.
 
-        The old file is not overwritten in place, because a power failure during a rename can leave one inode with both
-        names.
+        Overwriting in place would be unsafe. After a power failure during a rename, the old and new names can share one
+        inode, so a write to one file would also change the other.
         """
         self.remove(name)
         self._fill(self._create(name), content)

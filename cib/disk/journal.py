@@ -33,7 +33,7 @@ _MAGIC = b"PKJ1"
 
 
 class JournalEntry(msgspec.Struct, frozen=True):
-    """One version of the configuration."""
+    """An entry of the on-disk CIB journal. Each entry stores one version of the configuration."""
 
     number: int
     point: HistoryPoint
@@ -55,9 +55,10 @@ class Journal:
     """The journal file. Once `append` returns, the entry survives any crash until `clear` is called."""
 
     def __init__(self, files: Files, number: int = 0) -> None:
-        """Create a journal whose entries are numbered after `number`, the last sequence number in cib.history.
+        """Create the on-disk journal of CIB versions.
 
-        The journal file itself may no longer contain the entry with that number.
+        `number` is the last sequence number recorded in cib.history, and new entries get higher numbers. The caller
+        supplies it because the journal file may no longer contain that entry.
         """
         self._files = files
         self._size = 0
@@ -93,7 +94,10 @@ class Journal:
         return entry
 
     def can_append(self, document: bytes) -> bool:
-        """Return whether a document can be appended. It cannot before the first `clear` or after a failed write."""
+        """Return whether a CIB can be appended to the journal.
+
+        The result is False until `clear` has initialised the journal, and after a failed write.
+        """
         return self._is_open and len(document) <= ENTRY_BYTES_MAX and self._size < JOURNAL_BYTES_MAX
 
     def append(self, point: HistoryPoint, document: bytes) -> None:
@@ -121,8 +125,9 @@ class Journal:
         self._is_open = False
 
     def clear(self) -> None:
-        """Reset the journal, so that new entries overwrite the file from its beginning. cib.xml and cib.history must
-        already contain all existing entries.
+        """Reset the journal, so that new entries overwrite the file from its beginning.
+
+        The existing entries are lost, so first save their content to cib.xml and cib.history.
         """
         self._size = 0
         self._is_open = True

@@ -53,6 +53,8 @@ def redact_secrets(document: bytes, pairs: frozenset[Pair]) -> bytes:
 
 
 def _marked(document: bytes, start: int) -> bytes:
-    """Return the text from `start` onwards, with the first value replaced by the secret placeholder."""
+    """Return the XML from offset `start` onwards, with the first `value` attribute set to the placeholder that stands
+    for a secret.
+    """
     value = next(found for found in _ATTRIBUTE.finditer(document, start) if found[1] == b"value")
     return document[start : value.start()] + b" value=" + _MARK + document[value.end() :]

@@ -57,7 +57,7 @@ class DocumentOrigin(Enum):
 
 
 class DivergentDocument(msgspec.Struct, frozen=True):
-    """A rejected document that is to be saved as a conflicting copy for the administrator."""
+    """A CIB that was rejected at startup. It is saved to a separate file, so that the administrator can review it."""
 
     content: bytes
     reason: str
@@ -148,11 +148,10 @@ class UnstoredVersion(msgspec.Struct, frozen=True):
 
 
 def pending_journal_base(record: StoreRecord | None, found: bytes | None, newest: int) -> UnstoredVersion | None:
-    """Check whether cib.xml is older than the journal entry numbered `newest`, which must then be replayed.
+    """Return the version information of cib.xml if the journal has a newer CIB that must be replayed, or else None.
 
-    If so, return the version information of cib.xml. Otherwise return None. The journal is ignored if cib.history is
-    missing, which indicates a deliberate reset. A cib.xml restored from an archive also takes precedence over the
-    journal.
+    `newest` is the sequence number of the last journal entry. The journal is ignored if cib.history is missing, which
+    indicates a deliberate reset. It is also ignored if cib.xml was restored from an archive.
     """
     if record is None:
         return None

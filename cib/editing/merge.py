@@ -16,7 +16,10 @@ _INCREMENT = re.compile(r"(?P<name>[^+=]+)(?:\+\+|\+=(?P<amount>.*))$")
 
 
 def merge(document: Document, target: Element, source: Element, *, score_update: bool) -> None:
-    """Copy the attributes of `source` to `target`, and merge or append its children. This consumes `source`."""
+    """Copy the attributes of `source` to `target`, and merge or append its children.
+
+    Do not use `source` afterwards, because children may have been moved out of it.
+    """
     for name, value in source.attrib.items():
         key, text = str(name), str(value)
         if score_update:
@@ -35,9 +38,10 @@ def merge(document: Document, target: Element, source: Element, *, score_update:
 
 
 def incremented(name: str, old: str | None, new: str) -> str:
-    """Evaluate `name++` or `name+=N` against the old value. Return any other value unchanged.
+    """Return the value to store for an attribute, evaluating the increment syntax `name++` or `name+=N` in `new`.
 
-    An old value that is not a score counts as 0. Without an old value, the text is stored literally.
+    If `new` is not an increment, or there is no old value, return `new` unchanged. An old value that is not a valid
+    score counts as 0.
     """
     match = _INCREMENT.match(new) if old is not None and "+" in new else None
     if match is None or match.group("name") != name:

@@ -153,7 +153,10 @@ _UNREACHED = "cannot compute a patch that produces the new document"
 
 
 def transform_into(document: Document, wanted: Element) -> None:
-    """Make the document equal to `wanted` by applying their differences, so that the journal yields a small patch."""
+    """Make the document equal to `wanted` by changing only the elements that differ.
+
+    This keeps the resulting CIB patch small.
+    """
     apply_changes(document, compare(document.root, wanted))
     if document.digest() != Document(wanted).digest():
         raise PatchError(_UNREACHED)

@@ -95,7 +95,9 @@ def _found(tree: Tree, path: str, verb: str) -> Element:
 
 
 def _move_to_end(tree: Tree, change: Move) -> tuple[Element, Element]:
-    """Move an element to the end of its siblings, so that it does not shift their positions."""
+    """Move an element behind its last sibling, where it cannot affect the positions at which a patch places the other
+    siblings.
+    """
     node = _found(tree, change.path, "move")
     parent = node.getparent()
     if parent is None:

@@ -19,15 +19,17 @@ _Key = tuple[str, str | None]
 def compare(before: Element, after: Element, unchanged: Element | None = None) -> tuple[Change, ...]:
     """Return the changes that turn `before` into `after`. Both must be root elements with the same tag.
 
-    `unchanged` is an element of `before` to skip. Its counterpart in `after` is only a placeholder.
+    `unchanged` is a subtree of `before` that is excluded from the comparison, so `after` needs only a placeholder
+    element there.
     """
     return DocumentComparison(unchanged).changes(before, after)
 
 
 def compare_by_journal(before: Element, tree: Tree) -> tuple[Change, ...]:
-    """Return the changes from `before` to `tree`, an edited copy, comparing only the elements in the undo journal.
+    """Return the changes between the document `before` and `tree`, an edited copy of it.
 
-    Unlike `cib.patches.from_undo_journal.changes_of`, this reduces a replaced element to its actual differences.
+    Only the elements listed in the copy's undo journal are compared. For a replaced element, the result contains only
+    the parts that differ, whereas `cib.patches.from_undo_journal.changes_of` reports the whole element.
     """
     return _JournalComparison(Touched(tree)).changes(before, tree.root)
 
@@ -73,7 +75,11 @@ class DocumentComparison:
         self._unchanged = unchanged
 
     def changes(self, before: Element, after: Element) -> tuple[Change, ...]:
-        """Return the deletions in the old document's order, followed by the other changes in the new one's order."""
+        """Return the changes that turn `before` into `after`.
+
+        Deletions come first, in the order of the old document. The other changes follow in the order of the new
+        document.
+        """
         deleted, others = self._element(before, after, path_step(after))
         return (*deleted, *others)
 
@@ -159,7 +165,9 @@ class _JournalComparison(DocumentComparison):
 
 
 def _is_replaced(before: Element, after: Element) -> bool:
-    """Return whether an element must be deleted and recreated because its children have ambiguous paths."""
+    """Return whether a patch must delete and recreate an element, because patch paths cannot distinguish its children
+    from each other.
+    """
     return _paths_are_ambiguous(before) or _paths_are_ambiguous(after)
 
 
@@ -168,7 +176,10 @@ def _key(node: Element) -> _Key:
 
 
 def match_by_key(old_nodes: list[Element], new_nodes: list[Element]) -> dict[int, int]:
-    """Map new positions to old ones, matching elements by tag and id and comments by text, in order."""
+    """Pair the new children of an element with the old ones, and return a map from new position to old position.
+
+    Elements are paired by tag and id, and comments by their text. Duplicates are paired in document order.
+    """
     waiting: dict[_Key, list[int]] = {}
     for index, node in enumerate(old_nodes):
         waiting.setdefault(_key(node), []).append(index)

@@ -76,9 +76,10 @@ class _Recording:
         return False
 
     def _rewrite_section(self, path: str) -> None:
-        """Record a whole section as deleted and recreated, because paths inside it are ambiguous.
+        """Add the deletion and recreation of a whole CIB section to the patch.
 
-        This is correct regardless of other changes in the section. It is not needed when all elements have ids.
+        This is the fallback when elements without ids make the paths inside the section ambiguous. It gives the correct
+        result whatever else changed in the section.
         """
         section_path = "/".join(path.split("/")[:3])
         section = self._tree.find(section_path)
@@ -106,7 +107,11 @@ class _Recording:
         return parent is not None and self._tree.contains(node) and not self._inside_created(parent)
 
     def _creations(self, nodes: list[Element]) -> Iterator[Create]:
-        """Yield a `Create` for each node. Positions are derived from the previous sibling to avoid quadratic time."""
+        """Yield a `Create` change for each new XML node.
+
+        Each position is computed from that of the previous sibling, because looking up every position would take
+        quadratic time.
+        """
         positions: dict[Element | None, int] = {}
         for node in nodes:
             parent, before = node.getparent(), positions.get(node.getprevious())

@@ -86,9 +86,11 @@ def _change(tree: Tree, element: Element, removed: Element | None, added: Elemen
 
 
 def _change_attributes(tree: Tree, element: Element, removed: Element | None, added: Element | None) -> None:
-    """Update an element's attributes. `added` lists the resulting ones, and `removed` the deleted or changed ones.
+    """Apply the attribute changes of a format 1 patch to an element.
 
-    A deleted attribute may appear in both with its old value. Version attributes always appear in both.
+    The patch's `added` part lists the attributes after the change, and its `removed` part lists those that were deleted
+    or changed. However, a deleted attribute may appear in both parts with its old value, and the CIB version attributes
+    always appear in both.
     """
     new = _attributes(added)
     gone = {name for name, value in _attributes(removed).items() if new.get(name, value) == value}

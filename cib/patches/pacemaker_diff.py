@@ -63,12 +63,14 @@ class PacemakerComparison(DocumentComparison):
 
 
 def displaced(pairs: Iterable[tuple[int, int]], gone: Iterable[int], come: Iterable[int]) -> set[int]:
-    """Return the new positions of the list items that were reordered.
+    """Compare the old and new versions of a list, and return the new positions of the items that were reordered. All
+    other items have the same relative order in both versions.
 
-    `pairs` holds the (old position, new position) of each surviving item, in order. `gone` and `come` hold the
-    positions of removed and added items, which are not counted when positions are compared. Once an item is found to
-    have moved, it is also no longer counted in the list where it comes later. The items that are not returned have the
-    same order in both lists.
+    `pairs` holds the (old position, new position) of each item that is in both versions, in order. `gone` and `come`
+    hold the positions of removed and added items.
+
+    An item has moved if its two positions differ. Positions are counted without the removed and added items, and
+    without the later of the two positions of each item that is already known to have moved.
     """
     old_passed, new_passed = sorted(gone), sorted(come)
     found: set[int] = set()

@@ -15,7 +15,10 @@ Attributes = tuple[tuple[str, str], ...]
 
 
 class Create(msgspec.Struct, frozen=True, tag=True):
-    """Creates an element or comment under `path`, at `position` among its final siblings."""
+    """A patch change that creates an element or comment under `path`.
+
+    `position` is its index among its siblings after the whole patch is applied.
+    """
 
     path: str
     position: int
@@ -32,7 +35,10 @@ class Modify(msgspec.Struct, frozen=True, tag=True):
 
 
 class Delete(msgspec.Struct, frozen=True, tag=True):
-    """Deletes the element at `path`. `position` identifies a comment, and is -1 for an element."""
+    """A patch change that deletes the element or comment at `path`.
+
+    For a comment, `position` is its index among its siblings. For an element, `position` is -1.
+    """
 
     path: str
     position: int = -1

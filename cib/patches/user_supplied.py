@@ -13,10 +13,11 @@ from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 
 
 def apply_input(tree: Tree, data: bytes, *, with_versions: bool) -> None:
-    """Apply exactly the changes that the patch lists. The version changes only if one of them sets it.
+    """Apply a patch supplied by a user. The CIB version is not incremented automatically, so it changes only if the
+    patch sets it.
 
-    Raise `PatchError` if the patch does not apply. If `with_versions` is true, raise `OldDataError` if the document is
-    newer than the patch's source. On error, the tree is unchanged.
+    Raise `PatchError` if the patch does not apply. With `with_versions`, raise `OldDataError` if the CIB is newer than
+    the patch's source version. On error, the tree is unchanged.
     """
     diff = parse_input(data, "patch")
     old = is_format1(diff)

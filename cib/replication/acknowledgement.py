@@ -28,7 +28,11 @@ class Pending(msgspec.Struct, frozen=True):
 
 
 class Acknowledgements:
-    """Tracks, for one DC term, the version on each member's disk and the writes that await acknowledgement."""
+    """Tracks which configuration version each member has on disk, and which CIB writes must reach more disks before the
+    DC acknowledges them.
+
+    Each newly elected DC starts with a new instance.
+    """
 
     def __init__(self) -> None:
         self._kept: dict[str, ConfigurationVersion] = {}
@@ -62,10 +66,10 @@ class Acknowledgements:
         self._refused.pop(node, None)
 
     def clear_stored(self) -> None:
-        """Forget which configuration version each node has on disk.
+        """Discard the DC's record of which configuration version each node has on disk.
 
-        Call this when the DC becomes allowed to change the configuration. From then on, a stored version counts only if
-        this DC has confirmed it.
+        Call this when configuration changes become allowed, for example on gaining quorum. The DC then announces its
+        CIB again, and only the nodes' new replies count towards acknowledging a write.
         """
         self._kept.clear()
 
@@ -113,7 +117,10 @@ class Acknowledgements:
         return pending.forced and bool(self.obstacle(role, listed)) and holders >= set(role.members)
 
     def pop_all(self) -> list[Pending]:
-        """Remove and return all pending changes, when they can no longer reach enough disks."""
+        """Remove and return all unacknowledged configuration changes.
+
+        Call this when they can no longer be stored on enough nodes.
+        """
         pending, self._pending = self._pending, []
         return pending
 
@@ -126,11 +133,11 @@ def is_write_quorum(holders: set[str], role: RoleChanged, listed: Collection[str
 
 
 def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str]]:
-    """Return the sets of voting nodes in each of which a majority must store a change.
+    """Return one or two sets of nodes. A configuration change is durable once a majority of each set has stored it.
 
-    The first set is `votes`, the nodes that vote now. `listed`, the voting nodes configured in the CIB, is a second set
-    if it differs by exactly one node, because votes change one node at a time. A list that differs by more was written
-    for other nodes or is still incomplete, and is ignored.
+    The first set is `votes`, the nodes that have a quorum vote now. The second is `listed`, the voting nodes configured
+    in the CIB. It is included only if it differs from `votes` by exactly one node, because nodes are added and removed
+    one at a time. A larger difference means that the CIB's node list is incomplete or was written for other nodes.
     """
     in_force, wanted = set(votes), set(listed)
     if wanted and len(in_force ^ wanted) == 1:
@@ -139,7 +146,10 @@ def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str
 
 
 def _lacking(able: set[str], role: RoleChanged, listed: Collection[str]) -> tuple[int, set[str]]:
-    """Return how many nodes must store a change, and among which nodes, when the nodes in `able` are too few."""
+    """Return the storage requirement that the nodes in `able` fail to meet.
+
+    The result (N, nodes) means that N of those nodes must write a configuration change to disk.
+    """
     if not role.majority:
         return len(role.members), set(role.members)
     among = next(votes for votes in electorates(role.votes, listed) if not _majority(able, votes))
@@ -151,10 +161,10 @@ def _majority(holders: set[str], votes: set[str]) -> bool:
 
 
 def vote_change_problem(before: Collection[str], after: Collection[str], votes: Collection[str]) -> str:
-    """Return the reason why a change to the node list is not allowed, or an empty string.
+    """Return the reason why a change to the CIB's node list is not allowed, or an empty string.
 
-    Nodes that already have a vote can be added freely. Otherwise only one voter may change, and the next change must
-    wait until it has taken effect.
+    A change may give a quorum vote to, or take it from, only one node. It must take effect before the next such change.
+    Adding entries for nodes that already have a vote is not limited.
     """
     old, new, in_force = set(before), set(after), set(votes)
     if old == new:

@@ -22,7 +22,10 @@ The other sections are small, and are validated as a whole when they change.
 
 
 class _Part:
-    """The cached text, ids and references of one element. For a section, the children are excluded."""
+    """Cached data about one configuration element: its XML text, the ids that it defines and the ids that it refers to.
+
+    The children of a CIB section are cached separately from the section.
+    """
 
     __slots__ = ("canonical", "ids", "references", "text")
 
@@ -73,7 +76,10 @@ class _Section:
 
 
 class ConfigurationParts:
-    """An incremental cache of a configuration's text, digest and validity. All edits must go through `Tree`."""
+    """Caches a configuration's XML text, digest and validity, and recomputes only the parts that change.
+
+    Edit the document only through `Tree` methods, or the cache will miss the change.
+    """
 
     def __init__(self, document: Document) -> None:
         self.document = document

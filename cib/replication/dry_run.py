@@ -35,7 +35,10 @@ class WriteConditions(msgspec.Struct, frozen=True):
 def try_writes(
     conditions: WriteConditions, writes: Sequence[Write], user: str, validator: Validator
 ) -> tuple[Document, list[Settled]]:
-    """Return the resulting document and the outcome of each write. Raises CibError for the first rejected write."""
+    """Apply CIB writes as a dry run, and return the resulting CIB and the outcome of each write.
+
+    Raise `CibError` for the first write that is rejected.
+    """
     document, role = Document.from_bytes(conditions.document), conditions.role
     holding = ReplicaState(ConfigurationParts(document), conditions.point, validator)
     settings = msgspec.structs.replace(conditions.settings, apart_from=sys.maxsize)

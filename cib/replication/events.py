@@ -22,16 +22,16 @@ TIMER_PREFIX = "replica."
 
 
 class RoleChanged(msgspec.Struct, frozen=True, tag=True):
-    """Event: tells the replica which node is now the DC, and so decides the order of CIB writes.
+    """An event that notifies the CIB replica which node is now the DC. The DC decides the order of all CIB writes.
 
-    With role `none`, there is no DC and writes wait. With `member`, the replica follows the node `dc`. With `dc`, this
-    node orders writes, starting from its current document.
+    With the role `none`, there is no DC and writes wait. With `member`, the replica receives updates from the node
+    `dc`. With `dc`, this node is the DC and starts from its current CIB.
 
     Before the controller assigns the role `dc`, it must choose the authoritative CIB among all responsive members and
-    install that CIB with `Adopt`. Configuration writes also require that these members have a majority of the votes.
+    install it with an `Adopt` event. Configuration writes also require that these members have a majority of the votes.
 
-    When only quorum, voting nodes or members change, the event is repeated with the same membership view and election
-    round.
+    The event is sent again when quorum, the voting nodes or the members change under the same DC. It then has the same
+    membership number and election round as before.
     """
 
     role: Literal["dc", "member", "none"]
@@ -89,11 +89,11 @@ class PersistFailed(msgspec.Struct, frozen=True, tag=True):
 
 
 class Adopt(msgspec.Struct, frozen=True, tag=True):
-    """Event: replace the local document with the one chosen during a join (see
-    `cib.replication.version_history.choose`).
+    """An event that makes the replica replace its CIB with the one that was chosen when the nodes joined the DC.
 
-    A diverged local document is saved as a conflicting copy. The reply is `AdoptionEnded`, unless `RoleChanged` arrives
-    first.
+    If the local CIB has changes that the new one lacks, it is saved for the administrator to review. The replica
+    replies with `AdoptionEnded`, unless it receives `RoleChanged` first. See also
+    `cib.replication.version_history.choose`.
     """
 
     document: bytes
@@ -117,10 +117,10 @@ class SendTo(msgspec.Struct, frozen=True, tag=True):
 
 
 class Persist(msgspec.Struct, frozen=True, tag=True):
-    """Effect: write this configuration version to disk. The reply is `Persisted` or `PersistFailed`.
+    """Asks the I/O layer to write a configuration version to disk. The reply is `Persisted` or `PersistFailed`.
 
-    At most one is in flight, and the next one covers all changes made meanwhile. `patch` is the difference from the
-    last stored version, or None if that is unknown.
+    Only one disk write runs at a time, and the next write covers all changes made meanwhile. `patch` is the difference
+    from the last stored version, or None if that is unknown.
     """
 
     token: int
@@ -132,7 +132,10 @@ class Persist(msgspec.Struct, frozen=True, tag=True):
 
 
 class Diverged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: save a diverged document as a conflicting copy, which administrators can list, compare and restore."""
+    """Asks the I/O layer to save a CIB that conflicts with the cluster's CIB.
+
+    Administrators can list, compare and restore the saved copies.
+    """
 
     document: bytes
     point: HistoryPoint
@@ -140,21 +143,21 @@ class Diverged(msgspec.Struct, frozen=True, tag=True):
 
 
 class WriteDone(msgspec.Struct, frozen=True, tag=True):
-    """Effect: report the result of a write to its client."""
+    """Asks the I/O layer to send the result of a CIB write to the client that requested the write."""
 
     id: int
     outcome: Outcome
 
 
 class Changed(msgspec.Struct, frozen=True, tag=True):
-    """The document was changed by this patch."""
+    """Notifies the controller that a patch has changed the local CIB."""
 
     patch: Patch
     version: CibVersion
 
 
 class Adopted(msgspec.Struct, frozen=True, tag=True):
-    """The document was replaced as a whole."""
+    """Notifies the controller that the local CIB was replaced as a whole."""
 
     version: CibVersion
 
@@ -182,8 +185,9 @@ class InStep(msgspec.Struct, frozen=True, tag=True):
 class Committed(msgspec.Struct, frozen=True, tag=True):
     """Notifies the controller that this configuration version and all earlier ones are on enough disks to be durable.
 
-    Only a DC that may change the configuration emits it. Changes that a crash must not undo, especially a new node's
-    quorum vote, take effect at this point rather than at `Changed`.
+    It is sent only on the DC, and only while configuration changes are allowed. Changes that a crash must not undo,
+    such as giving a new node a quorum vote, take effect only after this notification. The earlier `Changed`
+    notification is not sufficient.
     """
 
     version: ConfigurationVersion

@@ -58,13 +58,15 @@ class PendingWrites:
         return forward
 
     def advance_incarnation(self, known: WriteId | None) -> None:
-        """Raise the incarnation number in this node's write ids above any earlier number that the new DC knows.
+        """Ensure that the ids of this node's CIB writes are higher than the ids that it used before its last restart.
 
-        The number identifies one run of this replica. It is derived from the uptime, so after a reboot it can be lower
-        than before, or equal. The DC would then drop new writes as obsolete or mistake them for duplicates.
+        Each write id contains an incarnation number, which is derived from the system uptime when the replica starts.
+        After a reboot, the number may therefore fail to increase, and the DC would discard new writes as obsolete or as
+        duplicates. This method raises the number above the one in `known`, the id of this node's last write in the DC's
+        CIB.
 
-        `known` is the id of this node's last write in the DC's CIB. A node that starts alone has stale information, so
-        two runs can see the same `known`. Each run adds its own start time to keep the numbers distinct.
+        The replica's start time is added as well. This keeps the number unique when a node starts alone with a stale
+        CIB, and so sees the same `known` after two different restarts.
         """
         if known is not None and self._conflicts_with(known):
             self._incarnation = known.incarnation + 1 + self._started
@@ -79,7 +81,10 @@ class PendingWrites:
         return not self._has_sent or known.number >= self._next
 
     def mark_outcomes_unknown(self) -> None:
-        """Mark all pending writes as possibly applied, because the term of the DC to which they were sent has ended."""
+        """Mark all pending CIB writes as possibly applied.
+
+        The node that they were sent to stopped being the DC before it replied.
+        """
         self._waiting = {number: replace(waiting, in_doubt=True) for number, waiting in self._waiting.items()}
 
     def settle(self, write: WriteId) -> PendingWrite | None:
@@ -93,7 +98,7 @@ class PendingWrites:
         return [waiting.forward for waiting in self._waiting.values()]
 
     def next_deadline(self) -> Milliseconds | None:
-        """Return the deadline of the oldest pending write, if any."""
+        """Return the deadline of the oldest pending CIB write, or None if no write is pending."""
         return next((waiting.deadline for waiting in self._waiting.values()), None)
 
     def overdue(self, now: Milliseconds) -> list[PendingWrite]:

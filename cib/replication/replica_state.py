@@ -69,9 +69,10 @@ class ReplicaState:
         return self._token
 
     def apply_update(self, update: Update, members: tuple[str, ...], applied: ConfigurationParts | None = None) -> None:
-        """Apply an update from the DC. On `PatchError` or `OldDataError`, nothing is changed.
+        """Apply a patch from the DC to the local CIB. On `PatchError` or `OldDataError`, nothing is changed.
 
-        `applied` is a copy to which the patch was already applied in the background, if any.
+        A large patch is first applied to a copy of the CIB in the background. In that case, pass the patched copy as
+        `applied`.
         """
         document = self.document
         if applied is not None and applied.digest() == update.configuration_digest:
@@ -96,10 +97,10 @@ class ReplicaState:
     def advance(
         self, settled: tuple[Settled, ...], digest: str, members: tuple[str, ...], *, forced: bool = False
     ) -> None:
-        """Update the version history and the record of applied writes after the writes `settled` changed the CIB.
+        """Record the client writes in `settled` as applied, and update the CIB's version history.
 
-        `digest` identifies the new configuration version, and is empty if only the status changed. For `forced`, see
-        `ChainEntry`.
+        `digest` identifies the new configuration version, and is empty if only the status changed. `forced` means that
+        the operator overrode the quorum and durability checks.
         """
         version = self.document.version
         if digest:
@@ -115,10 +116,10 @@ class ReplicaState:
             self.ledger.add(each)
 
     def find(self, write: WriteId) -> Settled | None:
-        """Return the record of a client write if it was already applied to this CIB.
+        """Return the record of a client write that was already applied to this CIB, or None.
 
-        The in-memory records do not survive a restart, but the history on disk lists the writes of recent configuration
-        versions.
+        The records in memory are lost on a restart. The search therefore also covers the version history, which is
+        stored on disk and lists recent configuration writes.
         """
         version = self._made.get(write)
         if version is None:
@@ -138,15 +139,14 @@ class ReplicaState:
         *,
         count_past: bool = False,
     ) -> list[Diverged | Adopted | Note]:
-        """Replace the local CIB with another node's CIB.
+        """Replace the local CIB with another node's CIB. If the local CIB has changes that the new one lacks, it is
+        saved for the administrator to review.
 
-        The local CIB is saved as a conflicting copy if it has changes that the new one lacks.
+        `settled` lists the client writes that the new CIB contains, for detecting resent writes. If it is None, this
+        node keeps its own records of the writes that the new CIB is certain to contain.
 
-        `settled` lists the writes that were applied to the new CIB. If it is None, the local records are kept for those
-        writes that the new CIB is certain to contain.
-
-        With `count_past`, `num_updates` is raised above a higher local value, so that the version on the future DC does
-        not decrease.
+        Set `count_past` on a node that is about to become the DC. If the old CIB had a higher `num_updates`, the new
+        value is then raised above it, so that the CIB version does not decrease.
         """
         effects: list[Diverged | Adopted | Note] = []
         document = parts.document
@@ -168,7 +168,9 @@ class ReplicaState:
         return [*effects, Adopted(document.version)]
 
     def divergence(self, reason: str) -> list[Diverged | Adopted | Note]:
-        """Return the effects that save the current document as a conflicting copy and log a warning."""
+        """Return the I/O requests that save the local CIB for the administrator to review, and log a warning that it
+        conflicts with the cluster's CIB.
+        """
         note = Note(
             "warning",
             "cib.diverged",
@@ -235,7 +237,7 @@ class WriteLedger:
         return origin.incarnation > write.incarnation or write.number < origin.floor
 
     def last_of(self, node: str) -> WriteId | None:
-        """Return the id of the newest write from a node's latest incarnation, or None."""
+        """Return the id of the newest applied CIB write that a node has sent since its last known restart, or None."""
         origin = self._origins.get(node)
         return None if origin is None else WriteId(node, origin.incarnation, max(origin.settled, default=origin.floor))
 

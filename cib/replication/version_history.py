@@ -24,7 +24,10 @@ RECENT_MAX = 128
 
 
 class Stamp(msgspec.Struct, frozen=True, order=True):
-    """Identifies a DC's term of office by the sequence number of its quorate membership and the election round."""
+    """Identifies a DC's term, the period for which one elected node is the DC.
+
+    It consists of the sequence number of the quorate membership and the number of the election within that membership.
+    """
 
     view: int
     round: int
@@ -94,7 +97,8 @@ class Relation(Enum):
 def relation(ours: HistoryPoint, theirs: HistoryPoint) -> Relation:
     """Return how the version histories of two CIBs are related.
 
-    A history that is too old to compare counts as diverged, because saving a needless conflicting copy is harmless.
+    If one CIB is too old for the histories to be compared, they count as diverged. This is the safe choice: at worst, a
+    CIB is needlessly saved for the administrator to review.
     """
     if ours.version.configuration == theirs.version.configuration and ours.digest == theirs.digest:
         return Relation.SAME
@@ -160,15 +164,19 @@ def extend(
 
 
 def confirm(point: HistoryPoint, stamp: Stamp, members: tuple[str, ...]) -> HistoryPoint:
-    """Return the CIB history with all its versions marked as confirmed by the DC of the term `stamp`."""
+    """Return the CIB history with all its versions marked as confirmed, which means that a DC has accepted them as
+    authoritative.
+
+    `stamp` identifies that DC's term of office.
+    """
     return msgspec.structs.replace(point, stamp=stamp, confirmed=point.version.configuration, members=members)
 
 
 def history_ending_at(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
     """Build a CIB history that ends with the last version in `entries`.
 
-    The history gets the DC term in which that version was created, because the DC of a later term may have confirmed
-    versions that are missing here.
+    The history is labelled with the DC term (period of office) in which that version was created. A later term would be
+    wrong, because it would imply that the history has all the versions that the later DC accepted.
     """
     last = entries[-1]
     version = CibVersion(last.version.admin_epoch, last.version.epoch, 0)

@@ -48,7 +48,10 @@ class NeedsBackgroundValidation(CibError):
 
 
 class Batch:
-    """A group of writes that become one patch. Until `pop_accepted`, the undo journal contains exactly these writes."""
+    """A group of CIB writes that the DC combines into one patch.
+
+    The CIB's undo journal contains only these writes until `pop_accepted` ends the batch.
+    """
 
     def __init__(
         self,
@@ -78,9 +81,9 @@ class Batch:
         holding.document.clear_journal()
 
     def preview(self, forward: Forward) -> bytes:
-        """Return the document, without status, that a write would produce, and roll the write back.
+        """Return the CIB that a write would produce, without the status section, for validation in the background.
 
-        The result is the input for `Examine`. Raise `CibError` if the write is rejected.
+        The live CIB is left unchanged. Raise `CibError` if the write is rejected.
         """
         document = self._holding.document
         mark, listed, validator = document.mark(), self._voters, self._validator
@@ -205,10 +208,11 @@ class Batch:
 
 
 def _merge_volatile(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:
-    """Update `wanted`, the `cib` attributes after a background write, with volatile values that changed meanwhile.
+    """Copy concurrent changes to the `cib` element's volatile (runtime) attributes into the result of a background
+    write.
 
-    `copied` holds the attributes from before the write, and `present` the live ones. An attribute that the write itself
-    changed keeps the written value.
+    `wanted` holds the attributes after the write and is updated in place. `copied` holds the attributes from before the
+    write, and `present` those of the live CIB. If the write itself changed an attribute, the written value is kept.
     """
     for name in _VOLATILE_ATTRIBUTES:
         if wanted.get(name) != copied.get(name):

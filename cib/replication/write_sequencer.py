@@ -91,13 +91,13 @@ class Sequencer:
     # beginning a term
 
     def start(self, now: Milliseconds) -> list[Effect]:
-        """Begin the term by announcing the authoritative document to all members."""
+        """Start acting as the DC, by announcing this node's CIB to all members as the authoritative one."""
         effects = self._confirm()
         self._note_own_disk()
         return [*effects, *self._announce(self._others()), *self._acknowledge(now)]
 
     def role_changed(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
-        """Handle a change of members, voters or quorum within the same term."""
+        """Handle a change of membership, voting nodes or quorum while this node remains the DC."""
         newcomers = tuple(name for name in role.members if name not in self._role.members)
         gains_writes = role.config_writes and not self._role.config_writes
         self._role = role
@@ -109,10 +109,11 @@ class Sequencer:
         return [*(self._announce(newcomers) if newcomers else []), *self._acknowledge(now)]
 
     def _confirm(self) -> list[Effect]:
-        """Mark the newest configuration version as confirmed in this DC's term, before any write is acknowledged.
+        """Record in the CIB history that this DC accepts the newest configuration version as authoritative.
 
-        See `cib.replication.version_history` for the safety argument. A partition that may not write confirms nothing,
-        because its history must not win over that of a partition that accepted changes.
+        This must happen before the DC acknowledges any write (see `cib.replication.version_history`). Nothing is
+        recorded in a partition that may not change the configuration. Otherwise its CIB could later be chosen over the
+        CIB of a partition that did accept changes.
         """
         point = self._holding.point
         if not self._role.config_writes:
@@ -177,7 +178,9 @@ class Sequencer:
         return self._acknowledge(now)
 
     def gathered(self, now: Milliseconds) -> list[Effect]:
-        """Commit the gathered writes when GATHER_TIMER fires, unless an earlier commit included them."""
+        """Commit the queued CIB writes when the batching timer (GATHER_TIMER) fires, unless they are already
+        committed.
+        """
         return self.commit(now) if self._gathering else []
 
     def commit(self, now: Milliseconds) -> list[Effect]:
@@ -248,7 +251,10 @@ class Sequencer:
         return TryOut(token, text, version.num_updates, forward.requests, origin_of(forward), forward.user)
 
     def tried_out(self, result: TriedOut, now: Milliseconds) -> list[Effect]:
-        """Install the result of a large write that was applied to a copy, unless it was rejected."""
+        """Finish a large CIB write that was applied to a copy of the CIB in the background.
+
+        If the write is accepted, the copy becomes the live configuration.
+        """
         examination = self._examination
         if examination is None or result.token != examination.token:
             return []
@@ -341,7 +347,11 @@ class Sequencer:
     # acknowledgements
 
     def on_stored(self, sender: str, message: Kept, now: Milliseconds) -> list[Effect]:
-        """Handle a member's report that it has stored a configuration version under this term."""
+        """Record that a member has written a configuration version to disk, and acknowledge the CIB writes that are now
+        durable.
+
+        A report that was meant for another DC term is ignored.
+        """
         if message.stamp != self.stamp:
             return []
         self._acknowledgements.record_stored(sender, self._kept_version(message.version, message.confirmed))
@@ -368,9 +378,11 @@ class Sequencer:
             self._acknowledgements.record_stored(node, self._kept_version(kept.version.configuration, kept.confirmed))
 
     def _kept_version(self, version: ConfigurationVersion, confirmed: ConfigurationVersion) -> ConfigurationVersion:
-        """Return the version that a node is considered to have on disk when writes are acknowledged.
+        """Return the configuration version that counts as stored on a node when the DC decides whether to acknowledge a
+        write.
 
-        This is the version that the DC has confirmed if the partition may change the configuration, and `version`
+        `version` is the newest version on the node's disk, and `confirmed` is the newest one there that a DC has
+        accepted as authoritative. Return `confirmed` if this partition may change the configuration, and `version`
         otherwise.
         """
         return confirmed if self._role.config_writes else version
@@ -453,10 +465,10 @@ class Sequencer:
 
 
 class _ReplyCache:
-    """Caches this term's replies to writes that leave no record in the document: rejections and no-ops.
+    """Caches the DC's replies to CIB writes that were rejected or changed nothing, and so left no record in the CIB.
 
-    A write can be resent while its reply is in transit. If it were evaluated again, it could succeed after the client
-    had received a rejection.
+    A node can resend a write while the reply is in transit. Without the cache, the DC would evaluate the write again,
+    and might apply it although the client was sent a rejection.
     """
 
     def __init__(self) -> None:

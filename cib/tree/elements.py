@@ -35,7 +35,10 @@ class Inserted(msgspec.Struct, frozen=True, eq=False):
 
 
 class Removed(msgspec.Struct, frozen=True, eq=False):
-    """A journal entry for a removed node, with its former parent and next sibling (None if it was last)."""
+    """An undo journal entry for a removed element or comment.
+
+    It records the former parent and the former next sibling, which is None for a last child.
+    """
 
     node: Element
     parent: Element
@@ -223,13 +226,14 @@ class Tree:
 
     @property
     def last_entry(self) -> JournalEntry | None:
-        """The newest journal entry, if any."""
+        """The newest entry of the undo journal, or None if the journal is empty."""
         return self._journal[-1] if self._journal else None
 
     def entry_before(self, mark: int) -> JournalEntry | None:
         """Return the undo journal entry just before the position `mark`, or None.
 
-        If a later call returns the same object, the journal is unchanged up to that position.
+        Callers can use this to detect a rollback. If two calls return the same object, no change before `mark` was
+        undone in between.
         """
         return self._journal[mark - 1] if 0 < mark <= len(self._journal) else None
 

@@ -151,7 +151,10 @@ _NEVER = DateCondition("in_range", valid=False)
 
 
 def _parse_bound(element: Element, name: str, zone: tzinfo) -> tuple[int | str | None, tzinfo]:
-    """Return a date attribute as a Unix time (or as text, for a time without a date), and its time zone."""
+    """Parse the date in the attribute `name` of a `date_expression`, and return (Unix time, time zone).
+
+    A time of day without a date is returned as text instead of a Unix time. A missing attribute gives None.
+    """
     text = element.get(name)
     if text is None:
         return None, zone

@@ -34,8 +34,9 @@ def version_of(claim: str) -> Version:
 
 
 def is_legacy_schema(claim: str) -> bool:
-    """Return whether a schema predates 3.0, and so allows options that were later renamed or moved.
+    """Return whether a CIB schema version is older than 3.0.
 
-    Only the upgrade code handles those options. The scheduler understands both forms of all later changes.
+    Such a CIB must be upgraded before the scheduler reads it, because 3.0 renamed or moved some options. The scheduler
+    reads schema 3.0 and later without an upgrade.
     """
     return version_of(claim) < _PRESENT_FROM

@@ -69,9 +69,10 @@ class _ElementIndex:
             self.count += 1
 
     def index_of(self, report: Report) -> int | None:
-        """Return the document-order index of the element that a validation message concerns, or None.
+        """Return the position, in document order, of the element that a validation message is about, or None.
 
-        If the message's line is that of a child, such as a reference, return the child's index.
+        A message can name one element but carry the line number of a child, such as a broken reference. The child's
+        position is then returned.
         """
         place = (report.element, report.id, report.line)
         return self._by_place.get(place, self._inside.get(place))
@@ -87,9 +88,11 @@ def _text(data: bytes, encoding: str) -> str:
 
 
 def _start_tags(text: str, wanted: set[int], count: int) -> dict[int | None, re.Match[str]]:
-    """Locate the start tags in XML text whose document-order indexes are in `wanted`.
+    """Find the positions of selected start tags in XML text. `wanted` selects the tags by their index in document
+    order.
 
-    Return an empty dict unless the text has exactly `count` start tags.
+    `count` is the expected total number of start tags. If the text has a different number, the indexes are unreliable
+    and an empty dict is returned.
     """
     found: dict[int | None, re.Match[str]] = {}
     number = 0

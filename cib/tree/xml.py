@@ -31,10 +31,10 @@ _LEVEL_BYTES_MIN = len("<a></a>")
 
 
 def parse(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES) -> Element:
-    """Return the root element of `data`, without text nodes and processing instructions.
+    """Parse XML and return its root element, without text nodes and processing instructions.
 
-    A CIB holds everything in attributes: Pacemaker's reader drops text as well, before validation.
-    Raises `ParseError` with line and column.
+    Text can be dropped because a CIB stores all data in attributes. Pacemaker also drops it before validation. Raise
+    `ParseError`, with the line and column, for invalid input.
     """
     if len(data) > max_bytes:
         raise ParseError(source, 0, 0, f"the size of {len(data)} bytes exceeds the limit of {max_bytes}")
@@ -139,7 +139,7 @@ def encoding_of(root: Element) -> str:
 
 
 def strip_text(root: Element) -> None:
-    """Remove all text between elements below `root`; comments keep theirs."""
+    """Remove all text between the elements below `root`. Comments are kept."""
     for node in root.iter():
         if isinstance(node.tag, str):
             node.text = None
@@ -261,8 +261,8 @@ def replace_element(old: Element, new: Element) -> None:
 def exchange_elements(one: Element, other: Element) -> None:
     """Swap two elements that belong to different documents.
 
-    This is faster than detaching the old one. While a subtree is detached, lxml scans all of it whenever one of its
-    proxy objects is freed.
+    Use this to replace a large element without leaving it detached from any document. Detached subtrees are slow,
+    because lxml scans the whole subtree whenever Python frees an object that refers into it.
     """
     there, place = other.getparent(), etree.Element("place")
     assert there is not None

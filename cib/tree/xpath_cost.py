@@ -78,11 +78,13 @@ class CostlyExpression(CibError):
 
 
 def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = False) -> bool:
-    """Return whether an XPath is too expensive to evaluate.
+    """Return whether an XPath expression is too expensive to evaluate.
 
-    It is if its estimated cost exceeds both the limit per element and the total limit for this document, or if the cost
-    cannot be estimated. With `answered`, the cost includes serialising the result, in which nested matches appear
-    repeatedly.
+    An expression is accepted if its estimated cost per element is within PER_ELEMENT_MAX, or if its total cost for this
+    document is within UNITS_MAX. It is rejected if the cost cannot be estimated.
+
+    Set `answered` to include the cost of serialising the matches. A match inside another match is serialised more than
+    once.
     """
     if not expression:
         return False
@@ -152,10 +154,11 @@ class _Estimator:
     # --- expressions
 
     def expression(self, times: float, repeated: float) -> _NodeSetEstimate | None:
-        """Parse an XPath expression and add its cost to the total.
+        """Parse the next XPath subexpression and add its cost to the running total.
 
-        Return an estimate of its matches if it is a single node set, or else None. `times` is how often the expression
-        is evaluated in total, and `repeated` is how often for any one context element.
+        Return an estimate of the number of matches, or None if the subexpression is not a single XPath node set. A
+        subexpression inside a predicate is evaluated many times: `times` is the total number of evaluations, and
+        `repeated` is the number for any one element.
         """
         before = self._operand(times, repeated)
         alone = True

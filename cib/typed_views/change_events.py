@@ -286,7 +286,10 @@ class _Classifier:
 
 
 def _new_section(change: PatchChange) -> str:
-    """Return the section affected by a change to the `configuration` element itself."""
+    """Return the CIB section that is affected by a patch change whose path is the `configuration` element.
+
+    This is the new section's name if the change creates one, and "configuration" otherwise.
+    """
     return name_of(read_fragment(change.xml)) if isinstance(change, Create) else "configuration"
 
 

@@ -23,9 +23,9 @@ def empty_document() -> Document:
 
 
 def is_unconfigured(document: Document) -> bool:
-    """Return whether the configuration holds nothing but the entries that a DC or `crm cluster init` writes.
+    """Return whether the configuration contains only the entries that the DC or `crm cluster init` adds automatically.
 
-    A new node has such a document if it was its own DC for a moment before it joined the cluster.
+    This is the case on a new node that briefly ran alone, as its own DC, before it joined the cluster.
     """
     return all(
         each.get("name") in _AUTOMATIC_PROPERTIES or (each.get("name"), each.get("value")) == _INITIAL_DEFAULT

@@ -58,9 +58,10 @@ def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element,
 
 
 def may_affect_scheduling(document: Document, name: str) -> bool:
-    """Return whether a node attribute can affect scheduling: it is built in, or the configuration refers to it.
+    """Return whether a node attribute can affect scheduling, because it is built in or the configuration refers to it.
 
-    Names are compared as they are spelled in XML ids, because a patch gives only the id of a deleted attribute.
+    Names are converted to their XML id form before they are compared. This is needed for deleted attributes, which a
+    CIB patch identifies only by id.
     """
     configuration = document.section("configuration")
     naming = () if configuration is None else configuration.iter(*_NAMING)

@@ -45,6 +45,9 @@ def upgrade_in_memory(root: Element) -> UpgradedCopy:
 
 
 def upgrade_with_status(root: Element) -> UpgradedCopy:
-    """Upgrade a document in memory like `upgrade_in_memory`. If a copy is made, the status is moved into it."""
+    """Upgrade a CIB's obsolete options in memory, keeping the status section in the result.
+
+    If an upgrade is needed, the status section is moved from `root` to the upgraded copy, so `root` loses it.
+    """
     form = upgrade_in_memory(root)
     return UpgradedCopy(with_status_of(root, form.root), form.changes)

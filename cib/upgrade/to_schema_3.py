@@ -71,8 +71,9 @@ def _expand_references(configuration: Element) -> None:
 
 
 def _restore_references(configuration: Element) -> None:
-    """Turn the attribute sets that were copied for the upgrade back into `id-ref`s, if they still equal their
-    originals.
+    """Restore the `id-ref`s that were replaced with copies of attribute sets at the start of the schema upgrade.
+
+    A copy that now differs from the referenced set is kept.
     """
     for written in [each for each in configuration.iter(*_SETS) if each.get("id", "").startswith(_COPY)]:
         wanted = written.get("id", "").removeprefix(_COPY)
@@ -300,7 +301,10 @@ def _to_operation_meta(operation: Element) -> None:
 
 
 def _meta_attribute(name: str, value: str) -> tuple[str, str] | None:
-    """Return an obsolete meta attribute's new name and value: empty strings to drop it, or None to keep it."""
+    """Return the (name, value) that replaces an obsolete meta attribute.
+
+    Return empty strings if the attribute must be dropped, or None if it needs no change.
+    """
     if name in ISOLATION:
         return "target-role", "Stopped"
     if name in _STICKINESS:

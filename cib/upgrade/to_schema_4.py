@@ -130,9 +130,10 @@ def _drop_meta_attribute(holder: Element, pair: Element, place: str, told: Upgra
 
 
 def _keep_one_of_each_name(configuration: Element, holder: Element) -> None:
-    """Remove nvpairs with duplicate names from an attribute set, keeping the one that takes effect.
+    """Remove nvpairs with duplicate names from an attribute set, keeping only the nvpair that takes effect.
 
-    That is the first nvpair with the name or, if any has the value `#default`, the first after the last such nvpair.
+    Normally the first nvpair with a name takes effect. The value `#default` cancels all earlier nvpairs with that name,
+    so that the next one takes effect instead.
     """
     by_name: dict[str, list[Element]] = {}
     for pair in holder.iterchildren("nvpair"):
@@ -204,7 +205,10 @@ def _restore_referenced(configuration: Element, before: Element) -> None:
 
 
 def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
-    """Make ACL permissions for removed elements match nothing. Deleting them could let other permissions apply."""
+    """Rewrite the ACL permissions that refer to elements removed by the upgrade, so that they match nothing.
+
+    The permissions are not deleted, because other permissions could then apply instead.
+    """
     known = {each.get("id") for each in configuration.iter("*")}
     permissions = list(configuration.iter("acl_permission"))
     for permission in permissions:
@@ -270,7 +274,10 @@ def _split(location: Element, prefix: str) -> list[Element]:
 
 
 def _as_references(element: Element) -> Element:
-    """Return an `id-ref` to an element. If it has no id, return a copy whose children are references."""
+    """Return a new element that refers to `element` by `id-ref`.
+
+    If `element` has no id, return a copy of it in which each child is replaced by such a reference.
+    """
     name = str(element.tag)
     if (identity := element.get("id") or element.get("id-ref")) is not None:
         return new_element(name, **{"id-ref": identity})

@@ -56,10 +56,11 @@ class Upgrade(NamedTuple):
 
 
 def upgrade(root: Element, grammars: Grammars | None = None, until: str = NEWEST) -> Upgrade:
-    """Upgrade a copy of a document as far as possible, up to `until`, the last schema of a major version.
+    """Upgrade a copy of a CIB to the newest possible schema, but not beyond `until`.
 
-    A document that conforms to a later schema than it declares is treated as that version. A document with the schema
-    `none` is returned unchanged and without reports.
+    `until` must be the last schema of a major version. If the CIB validates against a later schema than it declares,
+    the upgrade starts from that later schema. A CIB with `validate-with="none"` is returned unchanged and without
+    warnings.
     """
     claim = root.get("validate-with", "")
     names = schema_names()

@@ -55,7 +55,9 @@ class _Explanation:
         return len(self.reports) >= REPORTS_MAX or self._seen >= ELEMENTS_MAX
 
     def element(self, element: Element, pattern: Pattern) -> Pattern:
-        """Validate an element against `pattern`, and return the pattern for the content that may follow it."""
+        """Validate an element against a RELAX NG pattern, and return the pattern that the element's following siblings
+        must match.
+        """
         if self._enough:
             return pattern
         self._seen += 1

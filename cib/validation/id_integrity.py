@@ -52,7 +52,9 @@ def integrity(root: Element, claim: str = "") -> tuple[Report, ...]:
 
 
 def version_problems(root: Element) -> list[Report]:
-    """Report version components that are too large to be incremented safely."""
+    """Return a validation error for each CIB version attribute, such as `epoch`, that is too large to be incremented
+    safely.
+    """
     found: list[Report] = []
     for name in VERSION_ATTRIBUTES:
         digits = root.get(name, "0").strip().lstrip("+0")

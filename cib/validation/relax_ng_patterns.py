@@ -173,7 +173,10 @@ def _both(kind: type[_Pair], left: Pattern, right: Pattern) -> Pattern:
 
 
 def after(left: Pattern, right: Pattern) -> Pattern:
-    """Return a pattern that matches `left` inside the open element and `right` after its end tag."""
+    """Return the schema pattern for a partly validated element.
+
+    `left` must match the rest of the element's content, and `right` must match the content after its end tag.
+    """
     if left is NOT_ALLOWED or right is NOT_ALLOWED:
         return NOT_ALLOWED
     return _pair(After, left, right, nullable=False)
@@ -191,9 +194,10 @@ def one_or_more(inner: Pattern) -> Pattern:
 
 
 def apply_after(function: Callable[[Pattern], Pattern], pattern: Pattern) -> Pattern:
-    """Transform with `function` the part of a schema pattern that follows the current element's end tag.
+    """Return a copy of a schema pattern in which each `After(left, right)` is replaced by `After(left,
+    function(right))`.
 
-    That part is the `right` side of each `After` alternative.
+    This changes the content that is expected after the end tag of the element being validated.
     """
     if isinstance(pattern, After):
         return after(pattern.left, function(pattern.right))

@@ -198,7 +198,10 @@ def _days_in(year: int) -> int:
 
 
 def calendar(day: int) -> tuple[int, date]:
-    """Convert a day number to (year offset, date). Add the offset to the date's year to get the real year."""
+    """Convert an ordinal day number to (year offset, date).
+
+    The real year is the date's year plus the offset. The offset allows years outside the range of Python's `date`.
+    """
     cycles, rest = divmod(day - 1, _CYCLE_DAYS)
     return cycles * _CYCLE_YEARS, date.fromordinal(rest + 1)
 

@@ -16,11 +16,17 @@ _NOTHING = "yes"
 
 
 def to_text(attributes: Mapping[str, str]) -> str:
-    """Encode attributes as the value of `runs-other-manager`."""
+    """Encode a node's transient attributes as one string of `name=value` pairs.
+
+    During a migration between cluster managers, the string is stored in the node attribute `runs-other-manager`.
+    """
     return " ".join(f"{quote(name, safe='/#')}={quote(value)}" for name, value in attributes.items()) or _NOTHING
 
 
 def from_text(text: str) -> dict[str, str]:
-    """Decode the attributes from a value of `runs-other-manager`."""
+    """Parse a node's transient attributes from the `name=value` pairs in its `runs-other-manager` attribute.
+
+    That attribute preserves them during a migration between cluster managers.
+    """
     pairs = (word.partition("=") for word in text.split())
     return {unquote(name): unquote(value) for name, equals, value in pairs if equals}

@@ -111,9 +111,10 @@ class PosixPattern:
         return _groups_on(self._match_path(text, start, end))
 
     def _match_path(self, text: str, start: int, end: int) -> list[tuple[NfaState, int]]:
-        """Return the preferred NFA path for the match that ends at `end`, as (state, offset) pairs.
+        """Return the NFA states that a regex match passes through, as (state, text offset) pairs.
 
-        No state is tried twice at the same offset, which keeps the time linear.
+        If several paths lead from `start` to `end`, return the one with the highest priority. No state is tried twice
+        at the same offset, so the search takes linear time.
         """
         came_from: dict[tuple[NfaState, int, bool], tuple[NfaState, int, bool] | None] = {}
         first = (self._points.first, start, False)
@@ -154,7 +155,8 @@ def _trace_back(
 def _groups_on(way: list[tuple[NfaState, int]]) -> dict[int, tuple[int, int]]:
     """Return the start and end of each capture group, given the NFA states that a match passed through.
 
-    For a repeated group, the last repetition counts, unless it is both empty and optional.
+    A repeated group captures its last repetition. An optional repetition that matched the empty string does not replace
+    an earlier capture.
     """
     opened: dict[int, int] = {}
     spans: dict[int, tuple[int, int]] = {}

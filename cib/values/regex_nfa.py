@@ -59,7 +59,10 @@ class Nfa:
         return made
 
     def _compile(self, tree: Tree, following: NfaState, *, optional: bool) -> NfaState:
-        """Compile a subexpression that continues at `following`, and return its first state."""
+        """Build the NFA states for a regex subexpression, and return the first one.
+
+        `following` is the state to enter after the subexpression has matched.
+        """
         match tree:
             case Letter(passes=passes):
                 made = self._make(following)
@@ -101,8 +104,8 @@ class Nfa:
     def _up_to(self, times: int, inner: Tree, following: NfaState) -> NfaState:
         """Build the NFA states that match `inner` zero to `times` times, and return the first state.
 
-        With fewer repetitions, the earliest copies of `inner` are the ones skipped, so that capture groups match as in
-        glibc.
+        The states form a chain of `times` copies of `inner`. A match with fewer repetitions skips the first copies
+        rather than the last, so that capture groups give the same results as in glibc.
         """
         copies = [self._compile(inner, following, optional=True)]
         for _ in range(times - 1):

@@ -109,9 +109,10 @@ _PLACES = {"<": WORD_START, ">": WORD_END, "b": AT_WORD, "B": IN_WORD, "`": STAR
 
 
 def size_of(tree: Tree, *, unrolled: bool = False) -> int:
-    """Return the size of a parsed regular expression, counting a repeated part once per repetition.
+    """Return the size that a regular expression's syntax tree has when repetitions are expanded.
 
-    With `unrolled`, an unbounded repetition counts once more than its minimum.
+    For example, `x{2,5}` counts as five copies of `x`. The unbounded `x{2,}` counts as two copies, or as three if
+    `unrolled` is true.
     """
     match tree:
         case Sequence(parts=parts) | Alternation(branches=parts):

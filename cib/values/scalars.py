@@ -136,7 +136,8 @@ def leading_integer(text: str | None) -> int | None:
 def whole_number(text: str) -> int:
     """Parse an integer of any length, with optional leading whitespace and sign.
 
-    Python rejects more than 4,300 digits. Very long numbers are truncated, which still leaves them beyond every limit.
+    Python's `int` rejects more than 4,300 digits, so the excess digits of a very long number are dropped. The result is
+    still large enough to exceed any limit that a caller checks.
     """
     if len(text) <= _DIGITS_MAX:
         return int(text)
@@ -148,7 +149,8 @@ def whole_number(text: str) -> int:
 def _integer_end(text: str) -> int:
     """Return the offset after the integer at the start of `text`, or 0 if there is none.
 
-    This module avoids regular expressions, because compiling them takes a tool longer than reading a small CIB.
+    This module avoids regular expressions to keep the command-line tools fast. Compiling them would take longer than
+    reading a small CIB.
     """
     start = 0
     while start < len(text) and text[start].isspace():
@@ -183,7 +185,10 @@ def leading_number(text: str) -> float | None:
 
 
 def bounded_integer(text: str | None, minimum: int) -> int:
-    """Return the leading integer of `text`, or `minimum` if it is smaller, missing or invalid."""
+    """Return the integer at the start of `text`, but at least `minimum`.
+
+    Also return `minimum` if the text is missing or invalid.
+    """
     value = leading_integer(text)
     if value is None or value < minimum:
         return minimum
@@ -249,7 +254,10 @@ def interval_ms_or(text: str | None, default_ms: int = 0) -> int:
 
 
 def milliseconds_to_seconds(milliseconds: int) -> int:
-    """Return whole seconds: rounded half up, but never 0 for a duration that is not 0."""
+    """Convert milliseconds to the nearest whole second, rounding halves up.
+
+    A non-zero duration gives at least one second.
+    """
     if 0 < milliseconds < 1000:
         return 1
     return (milliseconds + 500) // 1000
@@ -272,9 +280,10 @@ def compare_versions(left: str, right: str) -> int:
 
 
 def node_name_key(name: str) -> tuple[tuple[int, int, int], ...]:
-    """Return a sort key by which node2 comes before node10, ignoring case.
+    """Return a case-insensitive natural sort key, so that node2 sorts before node10.
 
-    Runs of digits compare as numbers, equal numbers by fewer digits; all else compares by character.
+    Sequences of digits are compared as numbers. If two numbers are equal, the one with fewer leading zeros sorts first.
+    Other text is compared character by character.
     """
     key: list[tuple[int, int, int]] = []
     position = 0

@@ -11,7 +11,7 @@ from cib.values.attribute_names import (
 
 
 class ConfigurationVersion(NamedTuple):
-    """The part of a version that counts changes of the configuration only."""
+    """The `admin_epoch` and `epoch` of a CIB version. Status updates do not change them."""
 
     admin_epoch: int
     epoch: int
@@ -37,7 +37,7 @@ class CibVersion(NamedTuple):
 
     @property
     def configuration(self) -> ConfigurationVersion:
-        """The version without the count of status changes."""
+        """The CIB version without `num_updates`, which counts status changes."""
         return ConfigurationVersion(self.admin_epoch, self.epoch)
 
     def __str__(self) -> str:

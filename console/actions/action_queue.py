@@ -39,10 +39,12 @@ UNKNOWN: Version = (0, 0, 0)
 
 
 class Shown(Struct, frozen=True):
-    """A preview together with `expect`, the token that confirms it.
+    """The preview of an action that is shown to a console user. `expect` is the token that the browser sends back to
+    confirm the action.
 
-    `why` is set if a new confirmation is needed: `more` if the action would now interrupt more resources, `late` if the
-    previous token expired, or `slow` if the new preview is not ready.
+    If the user has confirmed once and must confirm again, `why` gives the reason. "more" means that the action would
+    now interrupt more resources. "late" means that the previous token expired. "slow" means that the new preview is not
+    ready.
     """
 
     preview: Preview
@@ -87,11 +89,11 @@ class ActionQueue:
         say: AuditLogger = to_the_journal,
         memory: int | None = None,
     ) -> None:
-        """Create the action queue.
+        """Create the queue of actions requested by console users.
 
-        `others` adds actions whose definition depends on the request and the user. It maps each action name to a
-        function that builds the definition or raises Failure. `say` receives audit records. `memory` is the descriptor
-        of the file that preserves jobs across restarts.
+        `others` registers actions that have no fixed definition. It maps each action name to a function that builds the
+        definition for a given request and user, or raises Failure. `say` is the callback that logs audit records.
+        `memory` is the descriptor of the file that preserves jobs across restarts.
         """
         self._others, self._say = others or {}, say
         self._signer = Signer()
@@ -161,14 +163,16 @@ class ActionQueue:
         return agreement
 
     def existing_job(self, agreement: Confirmation) -> Job | None:
-        """Return the job that this confirmation has already started, if any."""
+        """Return the job that was started when the user first submitted this confirmation, or None if no job was
+        started yet.
+        """
         return self.job(agreement.number, agreement.user) if agreement.number in self._jobs else None
 
     def confirm_if_unchanged(self, agreement: Confirmation, version: Version) -> ConfirmedAction | None:
-        """Return the action that the user confirmed if it can start without a new preview, otherwise None.
+        """Return the action that the user confirmed, or None if it must be previewed again before it starts.
 
-        It can if the confirmation has not expired, and either the CIB is still at `version` or the user skipped the
-        preview.
+        A new preview is needed if the confirmation has expired. It is also needed if the CIB, now at `version`, has
+        changed since the first preview, unless the user chose to skip previewing.
         """
         if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
             return None

@@ -40,7 +40,10 @@ class BackgroundResults(Generic[Result]):
         return None if task.cancelled() else task.result()
 
     async def is_found(self, key: Key, within_s: float) -> bool:
-        """Wait up to `within_s` and return whether the computation is no longer running. The result is not consumed."""
+        """Wait up to `within_s` seconds for a background computation to end, and return whether it has ended.
+
+        Its result can still be fetched with `find`.
+        """
         task = self._known(key)
         return task is None or bool((await asyncio.wait((task,), timeout=within_s))[0])
 

@@ -39,7 +39,10 @@ class MemoryBackend(Backend):
         return results
 
     def put(self, document: Document) -> None:
-        """Replace the whole CIB without recording a write."""
+        """Replace the whole in-memory CIB.
+
+        The replacement is not added to the list of writes that the dry run collects.
+        """
         self.document = document
 
     def client(self) -> Client:

@@ -63,10 +63,11 @@ class _PartialViewBackend(_NotifyingBackend):
 
 
 def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None]) -> None:
-    """Run a job and wait until the cluster has settled. Pass its configuration change to `keep` for undo.
+    """Run a console user's action and wait until the cluster has settled.
 
-    The job's state is set last, so other threads never see a finished job with incomplete results. Expected errors are
-    recorded in the job. Internal errors are also raised.
+    The callback `keep` receives the resulting configuration change, so that the user can undo it later. Errors are
+    recorded in `job`, and unexpected internal errors are also raised. The job is marked as finished last, so other
+    threads never see a finished job with incomplete results.
     """
     state = FAILED
     try:

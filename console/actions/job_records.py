@@ -76,10 +76,10 @@ class Jobs:
     """A thread-safe store of the most recent jobs."""
 
     def __init__(self, memory: int | None = None) -> None:
-        """Create the job store.
+        """Create the store of recent console jobs.
 
-        If `memory` is given, load earlier jobs from that file descriptor, which refers to a private file that outlives
-        this process.
+        `memory` is the optional descriptor of a private file that preserves the jobs when this process restarts. Any
+        jobs in that file are loaded.
         """
         self._memory = memory
         self._one = Lock()
@@ -129,7 +129,10 @@ class Jobs:
         self.save()
 
     def _load(self) -> None:
-        """Load the jobs of the previous web process, and mark unfinished ones as having an unknown result."""
+        """Load the jobs that were saved before the console's web server restarted.
+
+        Mark the result of each unfinished job as unknown.
+        """
         if self._memory is None:
             return
         data = os.pread(self._memory, os.fstat(self._memory).st_size, 0)

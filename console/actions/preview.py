@@ -125,7 +125,10 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
 
 
 def _restart_steps(snapshot: Snapshot, stopping: MemoryBackend) -> list[PlannedStep]:
-    """Return the steps of the start phase of a restart, which may place resources on other nodes."""
+    """Return the actions that would start the resources again after a restart has stopped them.
+
+    The scheduler may start them on different nodes.
+    """
     if not snapshot.is_whole:
         return []
     stopped = StatusCopy(stopping.name, stopping.read())
@@ -145,7 +148,10 @@ def _removed_while_running(now: Snapshot, then: Snapshot) -> list[str]:
 
 
 def _changes(now: WorkingCopy, then: WorkingCopy) -> Iterator[str]:
-    """Yield the diff of the changed objects. Comparing a whole large configuration would take seconds."""
+    """Yield a diff of the configuration objects that an action changes.
+
+    Other objects are left out, because a diff of a whole large configuration would take seconds.
+    """
     names = touched_names(WorkingCopy.between(now.cib, then.cib))
     old, new = (text_of(copy, [each for name in names for each in copy.find_all(name)]) for copy in (now, then))
     for line in differences(old, new, ("now", "then"), 0):

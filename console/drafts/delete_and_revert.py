@@ -36,9 +36,10 @@ def _thing(element: Element) -> ConfigurationObject:
 
 
 def in_its_section(made: Element, model: Element) -> Element:
-    """Wrap the element `made` in `rsc_defaults` or `op_defaults` if `model` is an attribute set in that section.
+    """Wrap a new element, `made`, in the same defaults section as the existing element `model`.
 
-    The meaning of such a set depends on its section. Any other element is returned unchanged.
+    This applies if `model` is an attribute set in `rsc_defaults` or `op_defaults`, because only the section shows what
+    the set configures. Otherwise `made` is returned unchanged.
     """
     section = parent_of(model)
     if model.tag != "meta_attributes" or section is None:

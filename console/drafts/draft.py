@@ -34,7 +34,10 @@ _numbers = count(1)
 
 
 class DraftStage(Struct, frozen=True):
-    """The state of a draft after one edit. `base` and `text` are compressed CIBs."""
+    """One entry in the undo history of a configuration draft.
+
+    `base` is the CIB without the draft's changes, and `text` is the CIB with them. Both are compressed.
+    """
 
     number: int
     """An ID that is unique across all drafts."""
@@ -110,9 +113,10 @@ class Draft:
         return seen[2]
 
     def change(self, now: Element, said: str, work: Callable[[WorkingCopy], object]) -> list[str]:
-        """Edit the draft by calling `work`, as one undoable step, and return any messages for the user.
+        """Edit the configuration draft by calling `work`, as one undoable step, and return any messages for the user.
 
-        If `work` raises, the draft is unchanged. Editing an object that has a conflict resolves that conflict.
+        If `work` raises an exception, the draft is unchanged. If an edited object had a merge conflict with the
+        cluster's configuration, the conflict now counts as resolved.
         """
         view = self.view(now)
         copy = WorkingCopy.between(now, view.copy.cib)
@@ -153,9 +157,9 @@ class Draft:
         return said
 
     def _step(self, now: Element, said: str, document: Element, clashes: list[MergeConflict]) -> None:
-        """Add an edit to the draft's undo history, based on the current CIB.
+        """Add an edit to the draft's undo history, and rebase the draft on the current CIB.
 
-        Objects with unresolved merge conflicts stay based on their old version, so that the conflicts are not lost.
+        Objects with unresolved merge conflicts are not rebased, because that would hide the conflicts.
         """
         view = self.view(now)
         if len(clashes) == len(view.clashes) and canonical_xml(document) == canonical_xml(view.copy.cib):
@@ -166,7 +170,10 @@ class Draft:
         self.add_stage(base, document, said)
 
     def add_stage(self, base: Element, document: Element, said: str) -> None:
-        """Add an entry to the draft's undo history, in which the draft changes the CIB `base` into `document`."""
+        """Add an entry to the draft's undo history.
+
+        `base` is the CIB without the draft's changes, and `document` is the CIB with them.
+        """
         names = tuple(touched_names(WorkingCopy.between(base, document)))
         made = DraftStage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
         stages, place = self._at
@@ -194,7 +201,10 @@ def _is_same(one: Element, other: Element) -> bool:
 
 
 def copy_of(stage: DraftStage) -> WorkingCopy:
-    """Return a saved state of a draft as a working copy, relative to the CIB on which that state was based."""
+    """Return an editable configuration built from one entry of a draft's undo history.
+
+    The draft's edits appear in it as uncommitted changes.
+    """
     return WorkingCopy.between(parse_xml(zlib.decompress(stage.base)), parse_xml(zlib.decompress(stage.text)))
 
 

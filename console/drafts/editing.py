@@ -58,9 +58,9 @@ class EditTarget(Struct, frozen=True):
 
 
 class OpenedObject(Struct, frozen=True):
-    """An object opened for editing.
+    """A configuration object opened in the console's editor.
 
-    `element` is None for a new object, and `thing` is None if crm syntax cannot express it.
+    `element` is its XML, or None for a new object. `thing` is its parsed form, or None if crm syntax cannot express it.
     """
 
     element: Element | None
@@ -109,7 +109,10 @@ def open_object(copy: WorkingCopy, subject: EditTarget, known: MetadataLookup) -
 
 
 def form(copy: WorkingCopy, subject: OpenedObject, known: MetadataLookup) -> list[FieldGroup]:
-    """Return an object's form, or an empty list if it has none. The form for a new object starts with its name."""
+    """Return the sections of the web form for editing a configuration object, or an empty list if no form supports it.
+
+    For a new object, the first field asks for its name.
+    """
     thing = subject.thing
     if subject.element is not None:
         return form_of(copy, thing, known)
@@ -124,7 +127,7 @@ def form(copy: WorkingCopy, subject: OpenedObject, known: MetadataLookup) -> lis
 
 
 def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
-    """Return an object in crm syntax. A new object has its initial values."""
+    """Return a configuration object in crm syntax. For a new object, return the initial text for the user to edit."""
     if subject.is_all:
         return whole_text(copy)
     if subject.element is not None:

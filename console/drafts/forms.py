@@ -68,7 +68,9 @@ def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> AgentSpec 
 
 
 def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: MetadataLookup) -> list[FieldGroup]:
-    """Return an object's form, or an empty list if it has none."""
+    """Return the sections of the web form for editing a configuration object, or an empty list if no form
+    supports it.
+    """
     match thing:
         case Primitive():
             agent = agent_of(copy, thing)

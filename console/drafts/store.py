@@ -55,7 +55,10 @@ class Drafts:
         return found
 
     def sent(self, form: str, user: str) -> Draft | None:
-        """Return the draft to which this form was already submitted, if any."""
+        """Return the configuration draft that has already received this web form, or None.
+
+        This detects a form that is submitted twice.
+        """
         return next((each for each in self.for_user(user) if form and form in each.sent), None)
 
     def keep(self, draft: Draft) -> None:
@@ -92,7 +95,10 @@ class Drafts:
         del self._thrown[name]
 
     def kind(self, order: Order, user: str) -> ActionDefinition:
-        """Return the action definition that applies a draft. Raise Failure if the draft changed after its preview."""
+        """Return the definition of the console action that commits a configuration draft to the cluster.
+
+        Raise Failure if the draft has changed since the user previewed it.
+        """
         name, _, number = order.name.partition(".")
         draft = self.find(name, user)
         stage = draft.stage

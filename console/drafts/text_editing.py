@@ -82,9 +82,10 @@ def with_members(elements: Iterable[Element]) -> list[Element]:
 
 
 def _unmasked(thing: ConfigurationObject, copy: WorkingCopy) -> ConfigurationObject:
-    """Replace secret placeholders with the real values in an object that was entered as raw XML.
+    """Replace the placeholders for hidden secrets with the real values, in a configuration object that was entered as
+    raw XML.
 
-    For other objects, this happens when they are stored.
+    Objects in crm syntax are left unchanged, because their placeholders are replaced when they are stored.
     """
     return _element(thing.text, copy) if isinstance(thing, RawXml) else thing
 

@@ -39,9 +39,9 @@ class Changed(Struct, frozen=True):
 
 
 class Contradiction(Struct, frozen=True):
-    """A conflict between a draft and another user's change.
+    """A merge conflict: a draft and another user have both changed the same configuration object.
 
-    An empty text means that the object is absent in that version.
+    It holds the object's text in each version, which is empty if that version does not have the object.
     """
 
     name: str

@@ -24,7 +24,7 @@ class FileCache:
         return _found(self._small, VALUES_MAX, key, make)
 
     def contains(self, key: Hashable) -> bool:
-        """Return whether `key` is cached. Values stored with `large` are not considered."""
+        """Return whether `key` is cached. The separate cache for large values is not searched."""
         return key in self._small
 
     def large(self, key: Hashable, make: Callable[[], Value]) -> Value:

@@ -64,9 +64,11 @@ def masked_for_peers(found: Documents) -> Documents:
 
 
 def changes_in(found: Documents, current: bytes, later: Sequence[Version], missing: Sequence[Missing]) -> Changes:
-    """Return what an archived configuration version changed, and the available undo and rollback actions.
+    """Return the diff between an archived configuration version and its predecessor, with the available undo and
+    rollback actions.
 
-    `current` is the active configuration, or empty if the configuration cannot be changed.
+    `current` is the cluster's current configuration. For a read-only source, pass an empty value, so that no actions
+    are offered.
     """
     version = found.version
     lines = _lines(found.before.encode(), found.after.encode()) if found.before else []
@@ -83,9 +85,10 @@ def changes_in(found: Documents, current: bytes, later: Sequence[Version], missi
 
 
 def compared(told: Changes, found: Documents, other: str, document: bytes, *, masked: bool) -> Changes:
-    """Return `told` with a diff from the archived version to `document`, instead of the diff from its predecessor.
+    """Compare an archived configuration version with `document`, and return a copy of `told` that holds this diff.
 
-    `masked` says whether the secrets in `document` are masked.
+    Set `masked` if the secrets in `document` are masked. They are then masked on both sides, so that they do not appear
+    as differences.
     """
     before, after = found.after.encode(), document
     if found.masked or masked:  # Mask both sides, so that masking is not shown as a change.

@@ -145,9 +145,9 @@ def configuration(archive: NodeArchive, file: StoredFile, memory: FileCache) -> 
 
 
 def introducing_versions(deeds: Iterable[str], versions: Sequence[Version]) -> dict[str, Version]:
-    """Map each change in `deeds` to the version that introduced it, where that is certain.
+    """Return the archived configuration version in which each of the changes in `deeds` was made.
 
-    `versions` is sorted newest first.
+    A change is omitted if its version cannot be determined with certainty. `versions` must be sorted newest first.
     """
     found = {}
     for deed in deeds:
@@ -161,7 +161,8 @@ def introducing_versions(deeds: Iterable[str], versions: Sequence[Version]) -> d
 def all_versions(parts: Iterable[Iterable[Version]]) -> list[Version]:
     """Merge the lists of archived configuration versions from several nodes, newest first.
 
-    If several nodes have a version, prefer the node whose previous archived version is closest to it.
+    A node's archive can have gaps. If several nodes have the same version, use the archive with the smallest gap before
+    that version, because it gives the most precise diff.
     """
     found: dict[tuple[str, ...], Version] = {}
     for one in (one for part in parts for one in part):

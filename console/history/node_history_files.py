@@ -61,7 +61,7 @@ class Missing(Struct, frozen=True):
 
 
 class _Listed(Struct):
-    """A directory entry returned by the privileged process."""
+    """One entry in a listing of history files, as returned by the console's root process."""
 
     name: str
     size: int
@@ -111,7 +111,10 @@ def _files(directory: Path) -> list[Path]:
 
 
 async def own_archive(node: str, read: Read) -> NodeArchive:
-    """Return this node's history files, if the privileged process allows the user to read them. Raises Failure."""
+    """Return this node's history files, such as archived CIBs and scheduler inputs.
+
+    The console's root process checks that the user may read them. Raises Failure.
+    """
     logs, inputs, archives = [await _listed(read, kind) for kind in ("log", "input", "archive")]
     own = StoredFile("journal", 0, time.time(), _opener(read, "console", "journal"))
     return NodeArchive(node, process_zone(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))

@@ -41,7 +41,7 @@ class Documents(Struct, frozen=True):
 
 
 class InTheWay(Struct, frozen=True):
-    """A configuration object that blocks the undo of a change, because a later change modified it again."""
+    """A configuration object that prevents a change from being undone, because the object was modified again later."""
 
     object: str
     by: list[Version]

@@ -135,7 +135,7 @@ def merge_timelines(parts: Sequence[Story], wanted: TimelineFilter, missing: Ite
 def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happening]:
     """Add details from archived CIB versions to the configuration changes found in the log.
 
-    Archives show what changed, but often only the log names the user.
+    Both sources are needed: the archive shows what changed, while often only the log shows who changed it.
     """
     places = {one.version: place for place, one in enumerate(told) if one.version}
     found = list(told)

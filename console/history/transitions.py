@@ -105,7 +105,7 @@ def transition_details(archive: NodeArchive, name: str, memory: FileCache) -> De
 
 
 def _led_to(archive: NodeArchive, before: StoredFile | None, until: float, memory: FileCache) -> list[Happening]:
-    """Return the latest changes and failures between two transitions."""
+    """Return the likely causes of a transition: the most recent changes and failures since the previous transition."""
     since = max(before.changed_at if before is not None else 0, until - LED_S_MAX)
     wanted = TimelineFilter(since, until + 0.001, CAUSES)
     found = merge_timelines([node_timeline(archive, wanted, memory)], wanted).happenings

@@ -73,7 +73,7 @@ class SessionTracker:
         self._logins: dict[str, ActiveLogin] = {}
 
     def note(self, session: LoginSession, *, program: bool, address: str = "") -> None:
-        """Record activity in a session."""
+        """Record that this node has just received a request from a login session."""
         known = self._logins.pop(session.id, None)
         where = address or (known.address if known is not None else "")
         seen = int(time.time())
@@ -84,7 +84,7 @@ class SessionTracker:
             del self._logins[old]
 
     def forget(self, name: str) -> str | None:
-        """Remove a session and return its user, if known."""
+        """Stop tracking a login session. Return its user if the session was known."""
         known = self._logins.pop(name, None)
         return known.user if known is not None else None
 

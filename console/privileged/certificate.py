@@ -33,7 +33,11 @@ def names_of_node(node: str) -> list[str]:
 
 
 def configured_addresses(cib_directory: Path) -> list[str]:
-    """Return the virtual IPs in the stored CIB, so that the certificate covers them before the first failover."""
+    """Return the virtual IPs configured in the CIB on disk.
+
+    The console's TLS certificate includes them in advance, so that it is already valid when an address fails over to
+    this node.
+    """
     try:
         found = virtual_ips(parse_xml((cib_directory / DOCUMENT).read_bytes()))
     except (OSError, CibError):
@@ -52,7 +56,11 @@ def _is_link_local(address: str) -> bool:
 
 
 def certificate(own: Path, made: Path, authority: Path, names: list[str]) -> bytes:
-    """Return the PEM key and chain for browsers: `own` if it exists, otherwise a generated one. Raises UnusableFile."""
+    """Return the console's TLS key and certificate chain in PEM format.
+
+    Use the administrator's file `own` if it exists. Otherwise use a certificate issued by the cluster's CA. Raises
+    UnusableFile.
+    """
     return read_private(own) if own.exists() else generated_certificate(made, authority, names)
 
 

@@ -125,7 +125,10 @@ class PrivilegedClient:
                 del self._waiting[number]
 
     async def _send(self, question: bytes) -> None:
-        """Send a request. Sends are serialised, because the event loop allows only one waiting writer per socket."""
+        """Send a request to the console's privileged process.
+
+        Only one request is sent at a time, because asyncio allows only one waiting writer per socket.
+        """
         async with self._sending:
             if self.gone.is_set():
                 raise PrivilegedProcessExited

@@ -27,9 +27,9 @@ class OtherCluster(Struct, frozen=True):
 
 
 def other_clusters(file: Path) -> list[OtherCluster]:
-    """Return the listed clusters, or an empty list if the file is missing.
+    """Read the connection settings of other clusters from `file`. Return an empty list if the file is missing.
 
-    A ValueError names the file and line, but never a token.
+    Raise ValueError for an invalid line. The message gives the file and line number, but never reveals an API token.
     """
     try:
         lines = text_of(file.read_bytes(), str(file)).splitlines()

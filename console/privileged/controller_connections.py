@@ -84,7 +84,10 @@ class Connections:
         return connected
 
     def _connect(self, user: str, address: str) -> socket.socket:
-        """Connect to the controller and switch to the user's identity. Each step can block for ANSWER_S."""
+        """Open a controller connection that has the permissions of `user`.
+
+        Connecting and setting the user can each block for up to ANSWER_S seconds.
+        """
         connected = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
             connected.settimeout(ANSWER_S)

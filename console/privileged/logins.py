@@ -46,15 +46,15 @@ class SessionManager:
 
     @property
     def users(self) -> RemoteUsers:
-        """Return the current remote users.
+        """Return the accounts in the remote users file.
 
-        If the file is missing there are none, but root can still use a one-time code.
+        If the file is missing, there are no accounts, and only root can log in, with a one-time code.
         """
         self._reload_files()
         return self._users
 
     def make_key(self) -> None:
-        """Create the signing key if it is missing or readable by other users."""
+        """Generate a new key for signing session cookies if the key file is missing or readable by other users."""
         self._reload_files()
         if not self._key:
             self._key = secrets.token_bytes(KEY_BYTES)
@@ -77,9 +77,9 @@ class SessionManager:
         return self._begin(user, _proof(self.users.passwords[user]), now, looks_only)
 
     def use_token(self, secret: str, now: int) -> str | None:
-        """Return a signed session for a valid API token, otherwise None.
+        """Log in with an API token and return the signed session, or None if the token is invalid.
 
-        The token's creation time counts as the login time.
+        The session's login time is set to the time at which the token was created.
         """
         digest = hashlib.sha256(secret.encode()).hexdigest()
         known = self.users.token(digest, now)
@@ -93,7 +93,10 @@ class SessionManager:
         return sign(session, self._key)
 
     def switched(self, session: LoginSession, *, looks_only: bool) -> str | None:
-        """Sign a session again with a new read-only setting. Return None for an API token, whose setting is fixed."""
+        """Turn a session's read-only mode on or off, and return the newly signed session.
+
+        Return None if the session began with an API token, because a token's mode cannot be changed.
+        """
         if is_of_token(session):
             return None
         return sign(msgspec.structs.replace(session, looks_only=looks_only), self._key)

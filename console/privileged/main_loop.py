@@ -48,10 +48,16 @@ PAUSE_S = 1.0
 
 
 class PrivilegedProcess:
-    """Owns the listening socket, the certificate and the web process."""
+    """The console process that runs as root.
+
+    It holds the listening socket and the TLS certificate, and supervises the unprivileged web process.
+    """
 
     def __init__(self, directories: NodeDirectories, listener: socket.socket, serving: WebSettings) -> None:
-        """Load or create the keys and open the control socket. Raises UnusableFile or OSError."""
+        """Set up the console's root process: load or create its keys, and open its control socket.
+
+        Raises UnusableFile or OSError.
+        """
         self._directories = directories
         self._listener = listener
         self._serving = serving
@@ -69,9 +75,10 @@ class PrivilegedProcess:
         self._local = listen(directories.console_socket)
 
     def _certificates(self) -> tuple[bytes, bytes]:
-        """Return the certificates for browsers and for other nodes, which trust only the cluster's CA.
+        """Return two TLS certificates: one for browsers and one for the consoles of other nodes.
 
-        Raises UnusableFile.
+        They differ if the administrator has installed a certificate for browsers, because other nodes trust only the
+        cluster's CA. Raises UnusableFile.
         """
         places = self._directories
         if (places.config / OWN).exists():
@@ -122,7 +129,10 @@ class PrivilegedProcess:
             self._connections.prune(self._people.may_stay)
 
     async def _serve(self) -> None:
-        """Run one web process until it exits, closes its channel or needs a new certificate."""
+        """Start the web process and serve its requests.
+
+        Return when it exits, disconnects, or must be restarted with a new TLS certificate.
+        """
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with ours:
             with theirs, _in_memory(self._pem) as pem, _in_memory(self._pem_for_nodes) as other:
@@ -144,7 +154,7 @@ class PrivilegedProcess:
     async def _start(self, handed: InheritedDescriptors) -> asyncio.subprocess.Process:
         """Start the web process, which inherits only the file descriptors in `handed`.
 
-        It drops privileges before reading any network input.
+        The web process drops its root privileges before it reads any network input.
         """
         command, environment = module_command(entry_points.CONSOLE_WEB_SERVER)
         return await asyncio.create_subprocess_exec(
@@ -190,7 +200,7 @@ def _in_memory(pem: bytes) -> Iterator[int]:
 
 
 def log_note(note: Note) -> None:
-    """Write a line to the journal."""
+    """Write a log record to the systemd journal."""
     sys.stderr.write(f"{render(note)}\n")
     sys.stderr.flush()
 

@@ -56,7 +56,10 @@ class Check(msgspec.Struct, frozen=True, tag=True):
 
 
 class LogOut(msgspec.Struct, frozen=True, tag=True):
-    """A request to log out. The reply is Refused even on success, because the session is no longer valid."""
+    """A request to log out.
+
+    A successful logout is answered with `Refused`, the usual reply for a session that is no longer valid.
+    """
 
     id: int
     token: str

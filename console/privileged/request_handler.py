@@ -90,7 +90,10 @@ class RequestHandler:
             os.close(descriptor)
 
     async def _answer(self, question: Question) -> tuple[Answer, int | None]:
-        """Return the reply to a request and the descriptor to send with it, if any."""
+        """Handle a request from the web process.
+
+        Return the reply and an optional file descriptor to pass along with it.
+        """
         now = int(time.time())
         match question:
             case Enter():
@@ -133,8 +136,8 @@ class RequestHandler:
     def _use_token(self, asked: UseToken, now: int) -> LoggedIn | Refused:
         """Log in with an API token.
 
-        Failures do not count towards the rate limit. Tokens cannot be guessed, and a client that retries an old token
-        would lock out other users at its address.
+        Failures do not count towards the login rate limit. The limit is unnecessary, because tokens cannot be guessed.
+        It would also let a client that retries an old token lock out other users with the same IP address.
         """
         token = self._people.use_token(asked.secret, now)
         session = self._people.validate(token, now) if token is not None else None

@@ -55,9 +55,12 @@ class RootFiles:
     def open(self, kind: str, name: str) -> int:
         """Open a file that only root can read, and return a read-only descriptor. Raises NoSuchFile.
 
-        `kind` selects the content. `log`, `input` and `archive` open the log, scheduler input or archived CIB called
-        `name`. `console` opens the console's systemd journal. `list` returns a JSON array of `ListedFile` for the kind
-        given in `name`, newest first. `clusters` returns a JSON array of `OtherCluster`.
+        If `kind` is "log", "input" or "archive", open the log file, scheduler input or archived CIB called `name`. If
+        `kind` is "console", return the console's systemd journal entries.
+
+        Two more values of `kind` return a JSON array. "list" returns a `ListedFile` for each file of the kind `name`
+        (for example "log"), newest first. "clusters" returns an `OtherCluster` for each other cluster that the console
+        can connect to.
         """
         if kind == LIST:
             return in_memory(msgspec.json.encode(sorted(self._all(name), key=lambda each: -each.changed_at)))

@@ -130,10 +130,10 @@ class SessionRequestHandler:
             return False
 
     async def _end(self, asked: End, session: LoginSession, now: int) -> Ended | Refused:
-        """Revoke a session or API token.
+        """Revoke a session or API token. Revoking another user's session or token requires write access to the ACLs.
 
-        Revoking one of another user requires write access to the ACLs. The web process can only revoke credentials,
-        never create them. If compromised, it can lock users out but cannot gain lasting access.
+        There is deliberately no request that creates credentials. A compromised web process can therefore lock users
+        out, but cannot gain lasting access.
         """
         if session.looks_only and asked.name != session.id:
             return Refused(asked.id, _LOOKS_ONLY, "rights")

@@ -39,12 +39,12 @@ class WebSettings(msgspec.Struct, frozen=True):
 
 
 def proxy_of(text: str) -> str:
-    """Parse the IP address of `--behind`. Raises ValueError."""
+    """Parse the reverse proxy's IP address, given with the `--behind` option. Raises ValueError."""
     return str(ip_address(text))
 
 
 def path_of(text: str) -> str:
-    """Validate the URL prefix of `--at`. Raises ValueError."""
+    """Validate the console's URL path prefix, given with the `--at` option. Raises ValueError."""
     if _PATH.fullmatch(text) is None:
         raise ValueError(f"'{text}' is not a valid URL path: expected one like /ha")
     return text

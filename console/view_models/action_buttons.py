@@ -34,7 +34,10 @@ def is_possible(snapshot: Snapshot, order: Order) -> bool:
 
 
 def _label(order: Order) -> str:
-    """Return the button label. Ticket labels include the name, because tickets have no page of their own."""
+    """Return the label of an action button.
+
+    The label of a ticket action includes the ticket's name, because the buttons for all tickets are on the same page.
+    """
     kind = KINDS[order.action]
     return title_of(order, kind) if order.action.startswith("ticket.") else kind.words
 

@@ -33,7 +33,10 @@ class ChartSeries(Struct, frozen=True):
 
 
 class AvailabilityChart(Struct, frozen=True):
-    """Downtime in equal intervals of a time range. Times are in seconds since the epoch."""
+    """A bar chart of service downtime over a time range that is divided into equal intervals.
+
+    Times are in seconds since the epoch.
+    """
 
     since: float
     recorded_since: float
@@ -46,9 +49,9 @@ class AvailabilityChart(Struct, frozen=True):
 
 
 def availability_chart(found: Incidents, since_ms: int, text: str = "") -> AvailabilityChart:
-    """Return the downtime chart for the services whose name contains `text`.
+    """Build a downtime chart from the incidents in `found`, for the services whose name contains `text`.
 
-    It runs from `since_ms` to the end of the period that `found` covers.
+    The chart starts at `since_ms` and ends where the incident history ends.
     """
     totals = [each for each in availability(found, ()) if text.lower() in each.service.lower()]
     totals.sort(key=lambda each: -each.away_at_most_s)

@@ -56,7 +56,10 @@ class Lost(Struct, frozen=True):
 
     @property
     def counted_attempts(self) -> list[tuple[Attempt, int]]:
-        """Return this node's fencing attempts, with consecutive identical failures merged and counted."""
+        """Return the attempts to fence this unclean node.
+
+        Consecutive identical failures become one entry with a repeat count.
+        """
         return _counted(self.attempts)
 
 
@@ -96,9 +99,10 @@ class Fencing(Struct, frozen=True):
 
     @property
     def earlier(self) -> list[tuple[Attempt, int]]:
-        """Return the fencing history, except for the attempts already shown under an unclean node.
+        """Return the past fencing attempts for the Fencing page's history list.
 
-        Consecutive identical failures are merged and counted.
+        Attempts that the page already shows next to an unclean node are omitted. Consecutive identical failures become
+        one entry with a repeat count.
         """
         listed = {attempt for node in self.lost for attempt in node.attempts}
         return _counted(attempt for attempt in self.history if attempt not in listed)

@@ -119,9 +119,10 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
 
 
 def _trouble(snapshot: Snapshot, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
-    """Convert a finding for display.
+    """Convert a health check result for display in the console.
 
-    `names` holds all resource and node names, and `waiting` those that are blocked by fencing.
+    `names` lists all resource and node names. `waiting` lists the names of those that are blocked until fencing
+    completes.
     """
     ways = [remedy_view(snapshot, finding.remedy)] if finding.remedy is not None else []
     ways = [each for each in ways if each.resource not in finding.resources]  # These already have links.

@@ -102,7 +102,10 @@ def last_incidents(snapshot: Snapshot) -> list[IncidentView]:
 
 
 def record(found: Incidents, text: str = "") -> Record:
-    """Return the incidents and availability figures that contain the search string `text`."""
+    """Build the console's list of incidents and its availability statistics per service.
+
+    `text` is a case-insensitive search filter. It selects incidents by their description and services by their name.
+    """
     every = [incident_view(each, found.until) for each in reversed(found.incidents)]
     fitting = [each for each in every if text.lower() in each.text.lower()]
     figures = [each for each in availability(found, ()) if text.lower() in each.service.lower()]

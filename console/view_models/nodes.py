@@ -44,7 +44,11 @@ class Node(Struct, frozen=True):
 
 
 class Attribute(Struct, frozen=True):
-    """A node attribute. `expected` is the value that a ping resource sets with full connectivity, or null."""
+    """A node attribute.
+
+    If a ping resource maintains the attribute, `expected` is its value when all ping targets are reachable. Otherwise
+    `expected` is null.
+    """
 
     name: str
     value: str

@@ -34,8 +34,8 @@ class AclSnapshot(Snapshot):
     def may_fence(self, node: str) -> bool:
         """Return whether the user's ACLs allow fencing a node.
 
-        If the user can read the whole CIB, the ACLs are evaluated here, because the controller sends no permission
-        summary for such users.
+        For a user who may read only part of the CIB, the controller supplies the answer. For other users, the console
+        evaluates the ACLs in the CIB itself.
         """
         if self.is_whole:
             return may_change_status(self.reading.document, self.subject, node)

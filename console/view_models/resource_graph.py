@@ -170,8 +170,8 @@ def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge
 def _edges(constraint: Element, names: list[str]) -> Iterator[GraphEdge]:
     """Yield the diagram's arrows for one order or colocation constraint.
 
-    A pair of resources or a simple sequence is linked directly. With other resource sets, each resource is linked to a
-    box that represents the constraint.
+    If the constraint has two resources or one simple sequence, the arrows connect the resources directly. A constraint
+    with more complex resource sets gets its own box, and the arrows connect each resource to that box.
     """
     identifier, sets = constraint.get("id", ""), constraint.findall("resource_set")
     if constraint.tag == "rsc_order" and all(map(_is_sequence, (constraint, *sets))):

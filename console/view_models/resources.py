@@ -58,7 +58,10 @@ class Row(Struct, frozen=True):
 
 
 class Chosen(Struct, frozen=True):
-    """One page of matching resources. `more` is the `after` value for the next page, or empty on the last page."""
+    """One page of the filtered resource list.
+
+    To fetch the next page, pass the value of `more` as the `after` query parameter. `more` is empty on the last page.
+    """
 
     resources: list[Row]
     total: int
@@ -226,7 +229,7 @@ def _state_of_members(view: ResourceView) -> tuple[str, str]:
 def _state_of_instances(view: ResourceView) -> tuple[str, str]:
     """Return the state label and severity of a clone or bundle.
 
-    It is started if as many instances run as the eligible nodes allow.
+    It counts as started if it runs as many instances as can be placed on the eligible nodes.
     """
     instances = _instances(view)
     active = [child for child in instances if any(node.online for node in child.running_on())]

@@ -67,7 +67,10 @@ def permitted_tasks(document: Document, subject: Subject) -> list[PermittedTask]
 
 
 def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
-    """Yield each task and whether it is allowed, using the first resource and node as samples."""
+    """Yield each administrative task and whether the user's ACLs allow it.
+
+    Tasks that need a resource or node are tested on the first one in the CIB.
+    """
     access, copy = Access(document, subject), read_copy(MemoryBackend(document))
     resource = next(iter(copy.names("primitive", "group", "clone", "bundle")), "")
     node = next(iter(copy.node_names()), "")
@@ -159,7 +162,10 @@ def acl_users(snapshot: Snapshot) -> list[str]:
 
 
 def members() -> list[str]:
-    """Return the members of the cluster's Unix group. This can block on a directory service."""
+    """Return the users in the Unix group that grants access to the cluster.
+
+    The lookup can block if groups come from a network service such as LDAP.
+    """
     try:
         return grp.getgrnam(GROUP).gr_mem
     except KeyError:
@@ -167,9 +173,9 @@ def members() -> list[str]:
 
 
 def access_screen(snapshot: Snapshot, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
-    """Build the Access page, listing the users whom the requester may see.
+    """Build the console's Access page, which lists the users that the logged-in user, `asker`, may see.
 
-    `groups` must hold the Unix groups of each.
+    `groups` must map each of those users to their Unix groups.
     """
     document = snapshot.reading.document
     named = {person.name: _authentication_methods(person) for person in register.people}

@@ -98,7 +98,7 @@ class AccessRoutes:
         return HTMLResponse(await self._engine.run(make))
 
     async def _known(self, request: Request) -> tuple[AccessRegister, GroupsOf]:
-        """Return the visible users and sessions, and the groups of those users."""
+        """Return the users and login sessions that the requesting user may see, and the Unix groups of those users."""
         register, visitor = await _account(request).register(), context_of(request)
         names = {visitor.user, *(person.name for person in register.people)}
         if register.whole:
@@ -153,7 +153,7 @@ async def _end_now(request: Request, ending: Revocation) -> EndResult:
 
 
 def _ending(given: dict[str, str]) -> Revocation:
-    """Parse a revocation from request parameters. Raises HTTPException."""
+    """Parse the request parameters that identify the session or API token to revoke. Raises HTTPException."""
     try:
         return msgspec.convert(given, Revocation)
     except msgspec.ValidationError as error:

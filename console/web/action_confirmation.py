@@ -120,8 +120,8 @@ def needs_login(visitor: RequestContext, shown: Shown) -> bool:
 
 
 def _is_old(visitor: RequestContext) -> bool:
-    """Return whether the login is too old for dangerous actions.
+    """Return whether the user logged in so long ago that a dangerous action requires a new login.
 
-    This is never so on a console without user accounts.
+    The result is always False on a console without user accounts.
     """
     return bool(visitor.logged_in_at) and time.time() - visitor.logged_in_at > FRESH_LOGIN_S

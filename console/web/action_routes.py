@@ -50,7 +50,11 @@ _WAITS = "x-waits"
 
 
 class Consent(msgspec.Struct, forbid_unknown_fields=True):
-    """The confirmation of an action: the preview's `expect` token and, if required, the `confirm` text."""
+    """The request body that confirms an action.
+
+    `expect` is the token that was returned with the action's preview. `confirm` is the name that the user must type for
+    a dangerous action.
+    """
 
     expect: str
     confirm: str = ""
@@ -122,7 +126,10 @@ class ActionRoutes:
         return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))
 
     async def _confirm(self, request: Request) -> Response:
-        """Start a confirmed action and redirect to its job, or back to the preview if it needs a new confirmation."""
+        """Start an action that the user has confirmed, and redirect to its progress page.
+
+        If the user must confirm again, redirect to the action's preview instead.
+        """
         form = await form_of(request)
         try:
             found = await self._agreeing.submit(request, form.get("expect", ""), form.get("confirm", ""), PATIENCE_S)
@@ -268,10 +275,10 @@ class FencingRoutes:
         return Response(found, media_type="application/json")
 
     def _power_off_confirmation(self, lost: Lost, visitor: RequestContext) -> Shown | None:
-        """Return the form token with which the user can confirm that a lost node is powered off, or None if not
-        permitted.
+        """Return the token for the form in which the user confirms that an unclean node is powered off. Return None if
+        the user may not confirm this.
 
-        No preview is computed, because the Fencing page already shows the consequences.
+        Unlike other actions, this one needs no preview, because the Fencing page already shows its consequences.
         """
         order = Order("node.confirm-off", lost.name)
         if all(choice.order != order for choice in lost.choices):
@@ -317,7 +324,10 @@ class PatchingRoutes:
         return HTMLResponse(await self._engine.run(make))
 
     async def _next(self, request: Request, order: Order) -> Shown:
-        """Preview the next patching step. If that takes too long, allow confirming without a preview."""
+        """Preview the next action in a node's software update procedure, such as putting the node in standby.
+
+        If the preview takes too long, let the user confirm the action without it.
+        """
         visitor = context_of(request)
         shown = await self._agreeing.preview(visitor, order, PATIENCE_S)
         return shown or self._order_queue.skip_preview(order, visitor.user)

@@ -281,9 +281,10 @@ class DraftRoutes:
     def __init__(
         self, engine: PageThread, head: Head, drafts: Drafts | None = None, order_queue: ActionQueue | None = None
     ) -> None:
-        """Create the routes for configuration editing.
+        """Create the web routes for editing the configuration.
 
-        If `order_queue` is given, the action that applies a draft from `drafts` must already be registered in it.
+        `order_queue` is an optional existing action queue. The caller must already have registered the "apply draft"
+        action of `drafts` with that queue.
         """
         drafts = drafts or Drafts()
         room = DraftContext(engine, head, drafts, order_queue or ActionQueue({APPLY: drafts.kind}))

@@ -123,10 +123,10 @@ class ClusterHistory:
     async def ask(
         self, request: Request, place: HistoryScope, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
     ) -> NodeParts[Part]:
-        """Run a history query on all nodes.
+        """Run a history query on all nodes and collect the results. Raises Failure.
 
-        Local history files are passed to `own`. For other nodes, the API path `path` is fetched from their consoles and
-        decoded as `kind`. Raises Failure.
+        The function `own` computes the result from local history files. For each other node, the result is fetched from
+        the API path `path` on that node's console, and decoded into the type `kind`.
         """
         shelves = await self.local_archives(request, place)
         others = [name for name in place.nodes if name not in [archive.node for archive in shelves]]
@@ -226,7 +226,8 @@ class AnswerCache:
     ) -> None:
         """Create an empty result cache.
 
-        `busy` returns the thread's CPU time, which measures the cost of each result.
+        The function `busy` returns the thread's CPU time. The cache uses it to measure how long each result took to
+        compute, and keeps expensive results longer.
         """
         self._clock, self._busy = clock, busy
         self._known: dict[Hashable, tuple[float, object]] = {}

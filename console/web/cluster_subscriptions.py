@@ -44,7 +44,10 @@ _RC = {
 
 
 def cluster_nodes(snapshot: Snapshot) -> list[str]:
-    """Return the visible cluster nodes, which are the nodes that can run a console. Raises Failure."""
+    """Return the cluster nodes that the user may see.
+
+    Remote and guest nodes are excluded, because they cannot run a console. Raises Failure.
+    """
     return [node.name for node in snapshot.brief_status.nodes if node.kind == "cluster"]
 
 
@@ -157,7 +160,9 @@ class SubscriberSessions:
         self._somebody = asyncio.Event()
 
     def add(self, token: str, address: str) -> None:
-        """Record a valid session as the most recent one."""
+        """Register a valid login session as the most recently used one, so that it is tried first for the next
+        controller connection.
+        """
         self._sessions.pop(token, None)
         self._sessions[token] = address
         for oldest in list(self._sessions)[:-SESSIONS_MAX]:
@@ -165,9 +170,9 @@ class SubscriberSessions:
         self._somebody.set()
 
     async def connect(self) -> socket.socket:
-        """Connect to the controller as the most recent valid login session, waiting until there is one.
+        """Connect to the controller on behalf of the most recent valid login session.
 
-        Raises Failure.
+        If there is no valid session, wait for a login. Raises Failure.
         """
         self._connected = ""
         while True:
@@ -184,5 +189,5 @@ class SubscriberSessions:
             await self._somebody.wait()
 
     async def has_left(self) -> bool:
-        """Return whether the session used for the last connection has ended."""
+        """Return whether the login session that opened the last controller connection has ended."""
         return bool(self._connected) and isinstance(await self._privileged.check(self._connected), Refused)

@@ -197,14 +197,20 @@ class DraftApi:
         )
 
     async def _effects(self, request: Request) -> Response:
-        """Return a draft's preview and the `expect` token that confirms it."""
+        """Return the predicted effects of applying a configuration draft.
+
+        The response includes the token `expect`, which the client must send back to apply the draft.
+        """
         found = await self._room.effects(request, PROGRAM_S)
         if found is None:
             raise Failure(exit_codes.TIMEOUT, f"the preview timed out after {PROGRAM_S:g} s")
         return _json(found)
 
     async def _commit(self, request: Request) -> Response:
-        """Apply a draft. With `If-Match`, apply it only to that configuration version."""
+        """Commit a configuration draft to the cluster.
+
+        If the request has an `If-Match` header, commit only if the header matches the current configuration version.
+        """
         told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
         agreement = self._room.order_queue.verify_token(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:

@@ -89,9 +89,9 @@ class DrillRoutes:
         return Response(msgspec.json.encode(self._last), media_type="application/json")
 
     async def _renew(self, visitor: RequestContext, within_s: float, *, rests: bool) -> bool:
-        """Rerun the simulated failure drill if its cached result is outdated.
+        """Rerun the drill, a simulation of cluster failures, if its cached result is outdated.
 
-        Return whether the result is now current. Raise Failure if the user may not see it.
+        Return whether an up-to-date result is now available. Raise Failure if the user may not see the result.
         """
         state = await self._engine.run(lambda: _state_of(visitor))
         if self._making is None or self._making.done():

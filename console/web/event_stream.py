@@ -52,9 +52,10 @@ async def stream(request: Request) -> StreamingResponse:
 
 
 async def events_of(sight: UserFeed, last: str, holds: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
-    """Yield server-sent events for the cluster changes since the state with ID `last`.
+    """Yield server-sent events that report cluster changes to a browser.
 
-    Stop when the callback `holds` reports that the login session is no longer valid.
+    `last` is the ID of the last cluster state that the browser received. Stop when the callback `holds` reports that
+    the login session is no longer valid.
     """
     sight.streams += 1
     news, told = sight.follower.news, sight.follower.news.count

@@ -162,7 +162,7 @@ class HistoryQueries:
         return Versions(all_versions(part.versions for part in found.parts), missing)
 
     async def causing_versions(self, request: Request) -> dict[str, Version]:
-        """Return the archived configuration versions that introduced the problems that the health check now reports.
+        """Find the archived configuration version that introduced each problem reported by the health check.
 
         The search is abandoned if reading the local CIB archive takes too long.
         """

@@ -75,7 +75,7 @@ class IncidentRoutes:
     async def _in_range(self, request: Request) -> tuple[int, incidents.Incidents]:
         """Return the start of the requested time range, in milliseconds, and the incidents in that range.
 
-        Any part of the range that lies in the future must not count as uptime.
+        For a live cluster, the range ends no later than now, so that future time does not count as uptime.
         """
         place = await self._place(request)
         since, until = (

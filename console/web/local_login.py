@@ -26,7 +26,8 @@ class LocalAuthenticator:
     def __init__(self, watcher: SnapshotCache, name: str, tell: Callable[[str], None]) -> None:
         """Create the authenticator and issue its first one-time login code.
 
-        `name` is the cookie name, which must be unique on the host. `tell` receives each new code.
+        `name` is the name of the session cookie. It must differ from that of any other console on the host. The
+        callback `tell` receives each new login code.
         """
         backend = watcher.backend
 

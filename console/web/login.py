@@ -89,7 +89,10 @@ class NodeAuthenticator:
         return known.looks_only if isinstance(known, LoggedIn) and known.user == user else is_phone(request)
 
     async def _log_in(self, request: Request, token: str) -> Response:
-        """Show or process the login form. Root enters the link from `crm console open` as the password."""
+        """Show or process the login form.
+
+        To log in as root, the user pastes the one-time link printed by `crm console open` into the password field.
+        """
         if request.method != "POST":
             to = _own_path(request.query_params.get("to", "/"))
             known = await self._privileged.check(token) if token else None
@@ -145,8 +148,9 @@ def address_of(request: Request) -> str:
 def _comes_without_tls(request: Request) -> bool:
     """Return whether the browser uses plain HTTP, and so would discard the `Secure` session cookie.
 
-    Browsers send the Sec-Fetch-Site header only on connections where they accept that cookie. These include localhost,
-    and TLS that terminates in front of the reverse proxy.
+    This is detected by a missing Sec-Fetch-Site header. Browsers send that header only on connections where they also
+    accept `Secure` cookies. The test therefore also works for localhost, and when TLS is terminated before the request
+    reaches the reverse proxy.
     """
     headers = request.headers
     return request.scope["scheme"] == "http" and "x-forwarded-proto" in headers and "sec-fetch-site" not in headers
@@ -162,7 +166,10 @@ def is_phone(request: Request) -> bool:
 
 
 async def _form(request: Request) -> dict[str, str] | Response:
-    """Return the submitted form or an error response. The application's exception handlers do not apply here."""
+    """Parse the submitted form, or return an HTTP error response if it is invalid.
+
+    The error is returned rather than raised, because login handling runs outside the application's exception handlers.
+    """
     try:
         return await form_of(request)
     except HTTPException as error:
@@ -275,7 +282,10 @@ class Logouts:
         self._tasks: set[asyncio.Task[object]] = set()
 
     def check_with_peers(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
-        """On a session's first request, check in the background whether another node has revoked it."""
+        """Ask the other nodes' consoles, in the background, whether a login session has been revoked.
+
+        This is done only when this node sees the session for the first time.
+        """
         if known.session in self._seen or visitor.account is None:
             return
         self._seen[known.session] = None

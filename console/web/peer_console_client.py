@@ -85,10 +85,10 @@ async def ask_console(
     order: bytes | None = None,
     address: str = "",
 ) -> bytes:
-    """Send one HTTPS request to another console and return the response body.
+    """Send one HTTPS request to another console and return the response body. Raises Failure.
 
-    Raises Failure. If the TLS `context` does not check host names, the target is a node of this cluster, and its node
-    name is verified separately. `address` overrides name resolution.
+    For a node of this cluster, pass a TLS `context` with host name checking disabled. The certificate is then checked
+    against the node name instead. If `address` is given, connect to it without resolving the name.
     """
     (node, port), is_ours = place, not context.check_hostname
     try:

@@ -37,10 +37,10 @@ _HEADERS = {
 
 
 class RequestGuard:
-    """ASGI middleware that checks every request before it reaches the application.
+    """ASGI middleware that applies security checks to every request before it reaches the application.
 
-    `hosts` lists the accepted Host headers, which prevents DNS rebinding. An empty list accepts any host. That is safe
-    with TLS and a host-only cookie.
+    `hosts` lists the accepted Host headers, as a protection against DNS rebinding. An empty list accepts any host,
+    which is safe if the console uses TLS and a host-only session cookie.
     """
 
     def __init__(

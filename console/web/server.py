@@ -47,7 +47,8 @@ class HeaderTimeoutProtocol(H11Protocol):
     ) -> None:
         """Create the HTTP protocol handler for one connection.
 
-        `caller` counts the connection towards the connection limits, and is added to each request's state.
+        `caller` is the connection's entry in the connection limit counters. It is made available to each request
+        through the ASGI state.
         """
         super().__init__(config, server_state, app_state | {CALLER: caller}, _loop)
         self._caller = caller

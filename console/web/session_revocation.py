@@ -40,9 +40,10 @@ class AccountOperations:
         nodes: Callable[[], Awaitable[list[str]]],
         node: str,
     ) -> None:
-        """Create the account operations for the login session with this token.
+        """Create the object through which a logged-in user lists and revokes sessions and API tokens.
 
-        `nodes` returns all cluster nodes, and `node` is the local one.
+        `token` identifies the user's own session. `nodes` is a function that returns all cluster nodes, and `node` is
+        the local node's name.
         """
         self._privileged, self._peers, self._token, self._cookie = privileged, peers, token, cookie
         self._nodes, self._node = nodes, node

@@ -45,7 +45,10 @@ def _address(name: str) -> str:
 
 
 def _clock(at: int, page_at: int, zone: tzinfo) -> str:
-    """Format a time, including the date if it differs from the date of `page_at`."""
+    """Format a time for display.
+
+    The date is included only if the time is not on the same day as `page_at`, the time that the page shows.
+    """
     then = datetime.fromtimestamp(at, zone)
     same_day = then.date() == datetime.fromtimestamp(page_at, zone).date()
     return then.strftime("%H:%M:%S" if same_day else "%a %d %b %Y, %H:%M")
@@ -64,7 +67,7 @@ def _since(duration_s: int) -> str:
 
 
 def _shared_domain(names: Sequence[str]) -> str:
-    """Return the domain suffix that all node names share, which lists omit."""
+    """Return the domain suffix that all node names share. The console omits this suffix when it lists nodes."""
     domains = {name.partition(".")[2] for name in names}
     return f".{domains.pop()}" if len(domains) == 1 and all(domains) and not names[0][:1].isdigit() else ""
 
@@ -78,7 +81,10 @@ def _name_in_path(name: str) -> str:
 
 
 def preview_url(order: Order, why: str = "") -> str:
-    """Return the URL of an action's preview page. `why` is the reason for a repeated confirmation."""
+    """Return the URL of an action's preview page.
+
+    If the user must confirm the action a second time, `why` gives the reason to display.
+    """
     given = {**msgspec.structs.asdict(order), "why": why}
     return f"/act?{urlencode({name: value for name, value in given.items() if value})}"
 

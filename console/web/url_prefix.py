@@ -19,7 +19,10 @@ _KINDS = {"text/html": _IN_PAGES, "text/javascript": _IN_SCRIPTS}
 
 
 class UrlPrefixMiddleware:
-    """ASGI middleware that adds a URL prefix to responses. It accepts requests with or without the prefix."""
+    """ASGI middleware that serves the console under a URL prefix.
+
+    It adds the prefix to the links and redirects in responses, and accepts requests with or without the prefix.
+    """
 
     def __init__(self, application: ASGIApp, path: str) -> None:
         """Wrap an ASGI application so that it is served under the URL prefix `path`.
@@ -55,7 +58,7 @@ class UrlPrefixMiddleware:
     def _changed(self, start: Message, body: Message) -> Message:
         """Add the URL prefix to a response's redirect header and to the URLs in its body.
 
-        Streamed bodies are not rewritten, because pages and scripts are always sent as one ASGI message.
+        A streamed body is left unchanged. Only pages and scripts need rewriting, and they are never streamed.
         """
         headers = MutableHeaders(scope=start)
         to = headers.get("location", "")

@@ -69,7 +69,10 @@ class Supposition(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def parse(words: str) -> Supposition:
-    """Parse the format of `Supposition.words`. Raises Failure."""
+    """Parse a simulated event from its URL form, the space-separated fields that `Supposition.words` produces.
+
+    Raises Failure.
+    """
     match words.split():
         case ["node", name, becomes]:
             return Supposition("node", becomes, name)

@@ -51,9 +51,9 @@ class Supposed(Struct, frozen=True):
 
     @property
     def other_objections(self) -> tuple[str, ...]:
-        """Return the problems that the simulation found, except those about resources that would not run.
+        """Return the problems that the simulation found, other than resources that would stop running.
 
-        Those are the first entries of `against`.
+        `against` lists all problems, beginning with one entry for each such resource. Those entries are skipped.
         """
         return self.against[sum(each.is_missing for each in self.resources) :]
 
@@ -140,7 +140,9 @@ def _some(names: list[str]) -> str:
 
 
 def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposition], missing: list[str]) -> list[str]:
-    """Return the services that would move away from a node that is not part of the scenario."""
+    """Return the services that would be moved off their node as a side effect, although no simulated event affects that
+    node.
+    """
     concerned = {step.name if step.kind == "node" else step.node for step in steps}
     if "" in concerned:
         return []  # Quorum and ticket events affect all nodes.
@@ -195,8 +197,8 @@ def _is_service(view: ResourceView) -> bool:
 def _serves(view: ResourceView, other: ResourceView) -> bool:
     """Return whether a service is still available after the simulated events.
 
-    A clone needs a running instance, and also a promoted instance if it had one before. Other resources need all
-    members that were running before.
+    A clone is available if an instance runs. If the clone had a promoted instance, it must still have one. Any other
+    service is available if all its previously running resources still run.
     """
     if view.kind in ("clone", "bundle"):
         return bool(other.running_on()) and (not _promoted(view) or _promoted(other))

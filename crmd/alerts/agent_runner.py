@@ -106,9 +106,10 @@ def _spawn(command: list[str], environment: dict[str, str]) -> subprocess.Popen[
 
 
 def kill_descendants(mark: str = MARK_PREFIX) -> None:
-    """Kill the processes that alert agents started, identified by a `MARK` environment value that starts with `mark`.
+    """Kill the processes that alert agents have started.
 
-    By default, this matches all agents of this worker process.
+    These processes inherit a marker environment variable from their agent. Every process whose marker starts with
+    `mark` is killed. The default matches all agents that this worker process has run.
     """
     entry = f"{MARK}={mark}".encode()
     for _ in range(_ROUNDS):  # A process may fork just before it is killed.

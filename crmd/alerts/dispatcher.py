@@ -36,7 +36,7 @@ LINE_MAX = 1 << 20
 
 
 class AlertDispatcher:
-    """Observes the controller and queues an agent run for each alert that selects an event."""
+    """Watches the controller's events, and queues a run of each alert agent that is configured for the event."""
 
     def __init__(
         self, node: str, directories: NodeDirectories, note: Callable[[Note], None], command: Sequence[str] = ()
@@ -74,7 +74,7 @@ class AlertDispatcher:
         return any("health" in alert.kinds for alert in self._alerts or ())
 
     def dispatch(self, events: list[AlertEvent]) -> None:
-        """Timestamp the events and queue them for the alerts that select them."""
+        """Add a timestamp to each event, and queue it for every alert agent that is configured to receive it."""
         if events and self._alerts:
             asyncio.get_running_loop().call_soon(self._dispatch, events, self._alerts, datetime.now().astimezone())
 
@@ -95,7 +95,10 @@ class AlertDispatcher:
         self._waiting.put_nowait(AlertRun(self._sequence, alert.id, alert.path, alert.timeout_ms, environment))
 
     async def run(self) -> None:
-        """Send queued alerts to the worker until cancelled. The worker then finishes the remaining alerts and exits."""
+        """Send queued alerts to the worker process that runs the alert agents.
+
+        When this coroutine is cancelled, the worker finishes the remaining alerts and exits.
+        """
         try:
             while True:
                 await self._send_to_worker(await self._waiting.get())

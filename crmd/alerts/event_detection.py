@@ -49,8 +49,9 @@ class AlertWatch:
     ) -> list[AlertEvent]:
         """Return the alerts to raise after the controller has handled an event.
 
-        `effects` is the controller's output for that event, and `document` is the resulting CIB. Attribute changes are
-        included only if `attributes` is set, because finding them requires classifying every patch.
+        `effects` is the controller's output for that event, and `document` is the resulting CIB. Set `attributes` to
+        include alerts for node attribute changes. They are optional because detecting them requires analysing every CIB
+        patch.
         """
         told: list[AlertEvent] = []
         match event:

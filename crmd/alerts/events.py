@@ -44,7 +44,7 @@ def pause_event(node: str, node_id: str, text: str) -> AlertEvent:
 
 
 def drill_event(node: str, node_id: str, text: str) -> AlertEvent:
-    """Return the alert event for a new risk that the nightly drill found."""
+    """Return the alert event for a new risk found by the nightly drill, which simulates cluster failures."""
     return AlertEvent("node", {"node": node, "nodeid": node_id, "task": "drill", "desc": f"a risk: {text}"})
 
 
@@ -101,7 +101,11 @@ def attribute_event(node: str, node_id: str, name: str, value: str) -> AlertEven
 
 
 def service_event(service: Service, state: str) -> AlertEvent:
-    """Return the alert event for a service's change of state. `state` is the CIB version that shows the change."""
+    """Return the alert event for a service whose state has changed.
+
+    `service` holds the new state. Despite its name, the `state` argument is the version of the CIB in which the change
+    was seen.
+    """
     values = {
         "service": service.name,
         "service_state": service.state,

@@ -23,7 +23,10 @@ _HISTORY = re.compile(r"/lrm_resource\[@id='([^']*)'\]")
 
 
 class RemoteNodeChange(NamedTuple):
-    """A remote node's arrival, loss, fencing or clean departure ("left"). `why` is for display only."""
+    """An event in which a remote node joined, was lost, was fenced or left cleanly.
+
+    `why` describes the reason for the user and must not be parsed.
+    """
 
     node: str
     what: Literal["came", "lost", "fenced", "left"]
@@ -31,7 +34,7 @@ class RemoteNodeChange(NamedTuple):
 
 
 class RemoteWatch:
-    """Tracks which remote nodes have been reported as online, and reports changes."""
+    """Detects the state changes of remote nodes for alerts. It remembers which nodes were last reported as online."""
 
     def __init__(self) -> None:
         self._names: frozenset[str] | None = None
@@ -40,9 +43,11 @@ class RemoteWatch:
         """The generation of each online remote node."""
 
     def changes(self, effects: Iterable[Effect], document: Document) -> Iterator[RemoteNodeChange]:
-        """Yield the state changes of remote nodes in the controller's output `effects`.
+        """Yield the remote node state changes found in the CIB patches in `effects`, the controller's output for one
+        event.
 
-        `document` is the resulting CIB. A replacement of the whole CIB yields no changes.
+        `document` is the resulting CIB. When the whole CIB is replaced, its node states become the new baseline and are
+        not reported as changes.
         """
         if self._names is None:
             self._begin(document)
@@ -91,9 +96,9 @@ class RemoteWatch:
             yield RemoteNodeChange(name, "came")
 
     def _from_connection_result(self, result: OperationRecorded, state: RemoteStateView) -> Iterator[RemoteNodeChange]:
-        """Yield the state change of a remote node that follows from an operation result of its connection resource.
+        """Yield the state change of a remote node that is implied by an operation result of its connection resource.
 
-        The node state of an unreachable node does not change until it is fenced, so only this result reveals the loss.
+        This detects a lost node early. Its `node_state` in the CIB does not change until it has been fenced.
         """
         name = state.name
         if result.has_failed and result.rc == OcfExit.GENERIC and name in self._online:

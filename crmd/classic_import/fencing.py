@@ -72,7 +72,10 @@ class FencingProblem(ValueError):
 
 
 class FoundDevice(msgspec.Struct, frozen=True):
-    """A converted fence device that has no ID yet. `only_from` names the only node that can use it, if restricted."""
+    """A fence device converted from a stonith line in ha.cf, before it is given a resource ID.
+
+    If only one node can operate the device, `only_from` names that node.
+    """
 
     base: str
     primitive: PlannedPrimitive

@@ -58,10 +58,10 @@ class FirstImport:
         return is_untouched(document)
 
     async def run(self, now: Callable[[], tuple[ClusterState, Document]]) -> None:
-        """Read ha.cf and haresources in a thread, then write the imported configuration if the CIB still needs it.
+        """Read ha.cf and haresources in a thread, and import them into the CIB if it is still unconfigured.
 
-        The write is forced, because a node that started alone is allowed to run resources and would otherwise have none
-        configured.
+        The CIB write bypasses the quorum check. A node that started alone may be allowed to run resources, and would
+        have none to run if the write were rejected.
         """
         try:
             plan = await asyncio.to_thread(self._read)

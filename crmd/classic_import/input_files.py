@@ -46,9 +46,10 @@ class HaCfUnusable(ValueError):
 
 
 def read_ha_cf_in_subprocess(config: Path, node: str = "") -> ForImport:
-    """Return the ha.cf settings that the import needs, or raise `HaCfUnusable`.
+    """Return the ha.cf settings that are needed to convert haresources to a CIB, or raise `HaCfUnusable`.
 
-    The parser runs in a subprocess because the controller may import only the message types of `heartbeat`.
+    The ha.cf parser runs in a subprocess, because the project's layering rules forbid the controller to import that
+    module of the `heartbeat` package.
     """
     command = [sys.executable, *(["-I"] if sys.flags.isolated else []), "-c", _READ_HA_CF]
     done = subprocess.run(
@@ -102,10 +103,10 @@ def status_reader_of(config: Path) -> KnowsStatus:
 
 
 def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:
-    """Return a function that checks whether a named script supports `status`, by reading it rather than running it.
+    """Return a function that checks whether a named script supports the `status` action.
 
-    The first match in `directories` is used. A script that is unreadable or delegates its actions is assumed to support
-    it.
+    The function reads the first script of that name in `directories`, and never runs it. It assumes that `status` is
+    supported if the script is unreadable or passes its actions on to other code.
     """
 
     def knows_status(name: str) -> bool:

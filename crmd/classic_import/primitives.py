@@ -115,9 +115,11 @@ def _filesystem(arguments: tuple[str, ...]) -> ClassicPrimitive:
 
 
 def _delay(arguments: tuple[str, ...]) -> ClassicPrimitive:
-    """Convert a Delay resource to the OCF agent, even if the classic script is installed.
+    """Convert a Delay resource in haresources to the OCF Delay agent, even if Heartbeat's own Delay script is
+    installed.
 
-    By default every monitor sleeps for 30 s, and the classic script has no way to set `mondelay=0`.
+    Delay sleeps for 30 s in every monitor operation by default. Only the OCF agent can turn that off, with
+    `mondelay=0`.
     """
     parameters = (*zip(_OCF_SHIMS["Delay"], arguments, strict=False), ("mondelay", "0"))
     longest = max((int(word) for word in arguments), default=_DELAY_DEFAULT_S)

@@ -104,7 +104,10 @@ def plan_import(
 
 
 def requests(plan: ImportPlan) -> tuple[Request, ...]:
-    """Return a single request that writes the plan to the CIB, so that the import creates one version."""
+    """Return the CIB request that writes the configuration imported from haresources.
+
+    Everything is in one request, so that the import creates only one new CIB version.
+    """
     return (Request("modify", section="configuration", xml=configuration_xml(plan), allow_create=True),)
 
 

@@ -11,9 +11,11 @@ NICENESS = 19
 
 
 async def run_job(command: Sequence[str], given: bytes, timeout_s: float) -> tuple[bytes, str]:
-    """Run a command with `given` as its input, and return its output and an error message.
+    """Run a command at low priority with `given` as its standard input, and return (standard output, diagnostic
+    message).
 
-    The caller should report the message only if the output turns out to be unusable.
+    The message is set even on success, usually to the last line of standard error or the exit status. Report it only if
+    the output is unusable.
     """
     pipe = asyncio.subprocess.PIPE
     try:

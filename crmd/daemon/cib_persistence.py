@@ -62,8 +62,9 @@ class Persistence:
     ) -> None:
         """Start the thread that writes the CIB to disk.
 
-        The logging callback `note` is called from that thread. `broken` receives unexpected exceptions. `machine` is
-        the root directory for the Pacemaker-compatible copies (`crmd.pacemaker_cib_mirror`).
+        The logging callback `note` is called from that thread. The callback `broken` receives unexpected exceptions.
+        `machine` is the file system root under which the CIB is also copied to Pacemaker's usual location (see
+        `crmd.pacemaker_cib_mirror`).
         """
         self._machine = machine
         self._not_shown = ""
@@ -247,11 +248,14 @@ STAMP = "cib.moved"
 class SecretScrubber:
     """Removes secret values from saved copies of the CIB.
 
-    It runs in the store's thread, which writes the same files.
+    It runs in the thread that writes the CIB to disk, so that the two never modify a file at the same time.
     """
 
     def __init__(self, cib: Path, inputs: Path) -> None:
-        """Create the scrubber for the directories of the CIB store and the scheduler inputs."""
+        """Create the object that removes secrets from saved CIB files.
+
+        `cib` is the CIB directory, and `inputs` is the directory of saved scheduler inputs.
+        """
         self._cib, self._inputs = cib, inputs
         self._pairs: frozenset[Pair] = frozenset()
         self._waiting: list[Path] = []
@@ -319,7 +323,10 @@ def _stamp(pairs: frozenset[Pair]) -> str:
 
 
 def _replace(path: Path, data: bytes, before: os.stat_result) -> None:
-    """Replace a file's contents but keep its timestamps, which users search by. Raise `OSError` on failure."""
+    """Replace a saved CIB file's contents, or raise `OSError`.
+
+    The timestamps are preserved, because administrators look for these files by time.
+    """
     draft = path.with_name(f"{path.name}.new")
     try:
         with open(draft, "wb", opener=private) as file:

@@ -19,7 +19,10 @@ PAUSE_S = 10.0
 
 
 def launchers_installed() -> bool:
-    """Return whether the command-line tools are installed as compiled launchers, which run them in a server process."""
+    """Return whether the command-line tools are installed as compiled launchers.
+
+    A launcher passes its command to a long-running server process instead of starting Python itself.
+    """
     try:
         with open(Path(sysconfig.get_path("scripts"), "crm_node"), "rb") as tool:
             return tool.read(4) == b"\x7fELF"

@@ -29,7 +29,8 @@ def problems(directories: NodeDirectories, node: str) -> list[str]:
 
 
 def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[str, ...]]:
-    """Return the configuration that the first start would import, in crm syntax, and the import's warnings.
+    """Return the configuration that the cluster would import from haresources at its first start, in crm syntax, along
+    with any warnings.
 
     Raise `UnusableConfiguration` if the files are invalid.
     """
@@ -40,7 +41,10 @@ def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[s
 
 
 def plan_of(directories: NodeDirectories, node: str) -> ImportPlan | None:
-    """Return the import plan, or None without haresources. Raise `UnusableConfiguration` if the files are invalid."""
+    """Return the configuration to import from haresources, or None if there is no haresources file.
+
+    Raise `UnusableConfiguration` if the files are invalid.
+    """
     try:
         return read_plan(directories.config, read_ha_cf_in_subprocess(directories.config, node))
     except (HaCfUnusable, ImportRefused) as error:

@@ -298,7 +298,11 @@ class ControllerDaemon:
         self._pump.post(FromHeartbeat(StopRequested(reason)))
 
     async def _report_liveness(self) -> None:
-        """Periodically report to the supervisor that the event loop is alive, along with the fencing settings."""
+        """Periodically send a keepalive to the supervising `heartbeat` daemon, to show that the controller's event loop
+        is not stuck.
+
+        The current fencing settings are sent with it.
+        """
         while True:
             self._send_to_heartbeat(StillHere(self._core.fencing, self._core.counts_on_watchdogs, self._core.dc))
             await asyncio.sleep(STILL_HERE_S)
@@ -431,7 +435,10 @@ class ControllerDaemon:
         return bool(user) and acls_apply(self._core.document, Subject.of(user))
 
     def part(self, user: str) -> Part | None:
-        """Return a summary of what an ACL-restricted user may write, or None if the user may read the whole CIB."""
+        """Return a summary of the objects that the user may write, for a user who may read only part of the CIB.
+
+        Return None if the user may read the whole CIB.
+        """
         return restrictions_for(self._core.document, Subject.of(user))
 
     def version(self) -> tuple[int, int, int]:
@@ -572,7 +579,11 @@ async def _connect_and_serve(directories: NodeDirectories, log: NoteLog) -> int:
 
 
 def _system_root(directories: NodeDirectories) -> Path | None:
-    """Return the root for system files, or None for a test node with custom directories, which must not touch them."""
+    """Return "/", the root under which the controller may write system files.
+
+    Return None if the node uses non-default directories, because such a test node must not change the machine's system
+    files.
+    """
     return Path("/") if directories == NodeDirectories.from_environment({}) else None
 
 

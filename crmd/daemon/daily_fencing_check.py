@@ -51,14 +51,21 @@ class DailyFencingCheck:
         self._done_on: date | None = None
 
     async def run(self) -> None:
-        """Run the check whenever it is due. Poll every minute, because the option, the clock and the DC can change."""
+        """Run the daily fence device check whenever it is due.
+
+        The schedule is evaluated every minute, because `fencing-check-time` or the system time may change, or another
+        node may become the DC.
+        """
         while True:
             if self.is_due():
                 await self.check()
             await asyncio.sleep(60 - self._clock().second)
 
     def is_due(self) -> bool:
-        """Return whether this node must run the check now. This is true at most once a day."""
+        """Return whether this node must run the daily fence device check now.
+
+        The result is True at most once a day, and only on the DC.
+        """
         state, document = self._now()
         options = cluster_options(document)
         at, now = EffectiveOptions(options.values).text("fencing-check-time"), self._clock()
@@ -70,13 +77,13 @@ class DailyFencingCheck:
         return True
 
     def on_reply(self, reply: ClientReply) -> None:
-        """Deliver a member's reply to the waiting check."""
+        """Pass a node's fence device test result to the daily check, which is waiting for it."""
         waiting = self._open.pop(reply.id, None)
         if waiting is not None and not waiting.done():
             waiting.set_result(reply)
 
     async def check(self) -> None:
-        """Check the devices from every member and report new problems."""
+        """Have every cluster node test the fence devices, and send alerts for new problems."""
         answers: dict[str, tuple[DeviceAnswer, ...]] = {}
         # Check sequentially, because most devices allow only one session at a time.
         for member in self._now()[0].members:

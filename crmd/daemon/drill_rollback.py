@@ -52,9 +52,9 @@ class DrillUndo:
         ask: Callable[[ClientRequest], None],
         note: Callable[[Note], None],
     ) -> None:
-        """Create the task that rolls back abandoned live drills.
+        """Create the task that undoes the changes of a live failure drill if the drill command has died.
 
-        `ask` submits an ordinary client request to the controller.
+        The callback `ask` submits a client request to the controller.
         """
         self._directories = directories
         self._now = now
@@ -65,7 +65,10 @@ class DrillUndo:
         self._open: asyncio.Future[ClientReply] | None = None
 
     async def run(self) -> None:
-        """Poll for an abandoned drill and roll it back, until cancelled."""
+        """Periodically check for a live failure drill whose command has died, and undo the drill's changes.
+
+        Run until cancelled.
+        """
         watch = DrillWatch()
         while True:
             await asyncio.sleep(POLL_S)

@@ -79,7 +79,7 @@ class EventPump:
         self._alive_at = self._clock()
 
     def start(self) -> None:
-        """Start processing timers, pauses and wall clock changes. Requires a running event loop."""
+        """Start running timers and watching for process stalls and wall clock jumps. Requires a running event loop."""
         self._turn()
 
     def stop(self) -> None:

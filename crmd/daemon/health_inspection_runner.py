@@ -47,7 +47,10 @@ class Inspector:
 
 
 async def _run(module: str, question: bytes) -> Inspected:
-    """Run an inspection module. Its input and output are in-memory files, so that it works with a full disk."""
+    """Run a Python module that inspects this node's health.
+
+    Its input and output use in-memory files, so that the inspection works even when the disk is full.
+    """
     with (
         os.fdopen(os.memfd_create("question"), "w+b") as given,
         os.fdopen(os.memfd_create("output"), "w+b") as out,

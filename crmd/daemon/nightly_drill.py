@@ -43,7 +43,7 @@ ANSWER_S = 30.0
 
 
 class NightlyDrill:
-    """Schedules the nightly drill and holds the latest known result."""
+    """Schedules the nightly drill, a simulation of cluster failures, and holds its latest known result."""
 
     def __init__(
         self,
@@ -69,13 +69,20 @@ class NightlyDrill:
         self._waiting: asyncio.Future[ClientReply] | None = None
 
     async def run(self) -> None:
-        """Run the drill whenever it is due. Poll every minute, because the option, the clock and the DC can change."""
+        """Run the nightly failure simulation (drill) whenever it is due.
+
+        The schedule is evaluated every minute, because `drill-time` or the system time may change, or another node may
+        become the DC.
+        """
         while True:
             await asyncio.sleep(60 - self._clock().second)
             await self.run_if_due()
 
     def due(self) -> datetime | None:
-        """Return the scheduled time of a due drill for which this node has no result, or None."""
+        """Return the time for which the latest nightly drill was scheduled, if this node still needs its result.
+
+        Return None if the drill is disabled, already done or attempted, or too long overdue.
+        """
         now = self._clock()
         try:
             hour, minute = EffectiveOptions(cluster_options(self._now()[1]).values).text("drill-time").split(":")
@@ -88,7 +95,10 @@ class NightlyDrill:
         return None if is_done or now - at > LATE_MAX else at
 
     async def run_if_due(self) -> None:
-        """If a drill is due, run it on the DC, or fetch its result on any other member."""
+        """Obtain the result of the nightly failure simulation (drill) if it is due.
+
+        The DC runs the simulation, and the other nodes only fetch the result.
+        """
         if self.due() is None:
             return
         await self._learn(await asyncio.to_thread(load_drill_result, self._directory), is_kept=True)

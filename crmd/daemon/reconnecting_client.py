@@ -28,10 +28,10 @@ class Peer(Protocol[Out, In]):
 
 
 class ReconnectingClient(Generic[Outgoing, Incoming]):
-    """Maintains a connection to a local daemon, reconnecting when it is lost.
+    """Maintains the controller's connection to another local daemon, and reconnects when it is lost.
 
-    Messages are dropped while there is no connection, so the controller is notified and repeats its requests. For each
-    connection, the callbacks `connected`, `received` and `gone` are called in that order.
+    Messages sent while disconnected are dropped, so the controller must repeat its requests after a reconnection. For
+    each connection, the callback `connected` is called first, then `received` for each message, and finally `gone`.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class ReconnectingClient(Generic[Outgoing, Incoming]):
             self._peer.send(message)
 
     async def run(self) -> None:
-        """Connect, listen, and connect again, until cancelled."""
+        """Connect to the daemon and receive its messages until cancelled. Reconnect whenever the connection is lost."""
         pause_s = FIRST_PAUSE_S
         while True:
             try:

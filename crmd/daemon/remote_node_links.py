@@ -79,7 +79,10 @@ class RemoteNodeLinks:
                 self._drop(link)
 
     def replaced(self) -> None:
-        """Invalidate the cached certificates after the CIB was replaced, even if its version is the same."""
+        """Discard the cached certificates of remote nodes after the whole CIB was replaced.
+
+        The new CIB can have different content even if it has the same version number.
+        """
         self._certificates_of = None
 
     def close(self) -> None:
@@ -134,9 +137,9 @@ class RemoteNodeLinks:
         entry.stream.send(message)
 
     def _secrets_for(self, operation: Operation) -> Secrets:
-        """Return the operation's secret parameters.
+        """Return the values of an operation's secret parameters, to be sent to a remote node.
 
-        Missing secrets are omitted, and the remote executor reports them.
+        A secret that cannot be found is omitted, and the remote node's executor then reports it as missing.
         """
         resource, values = operation.secrets_of or operation.resource, {}
         for name in (name for name, value in operation.parameters.items() if value == MARK):

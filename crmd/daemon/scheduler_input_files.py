@@ -15,10 +15,10 @@ _OLD_TIME = re.compile(rb' execution-date="[^"]*"')
 
 
 def as_input(document: bytes, at: int) -> bytes:
-    """Add the execution date and feature set to a CIB, so that it can be replayed as a scheduler input.
+    """Add the execution date and feature set to a CIB, so that it can be replayed as a scheduler input. XML that is not
+    a CIB is returned unchanged.
 
-    Other XML is returned unchanged. Without a feature set, Pacemaker treats the CIB as older than 2013 and ignores its
-    fail counts.
+    Pacemaker's tools need the feature set. Without it, they assume a CIB from before 2013 and ignore its fail counts.
     """
     start = _START.match(document)
     if start is None:

@@ -39,11 +39,12 @@ _READ_BYTES = 256 * 1024
 
 
 class SchedulerProcess:
-    """Manages the scheduler process, and posts exactly one `Scheduled` or `ScheduleFailed` per `schedule` call.
+    """Manages the scheduler process. Each call of `schedule` results in exactly one `Scheduled` or `ScheduleFailed`
+    event for the controller.
 
-    The scheduler loads the CIB once and then applies patches. If the chain of patches breaks, the CIB is sent again
-    before the next run. Each request carries the CIB version and configuration digest, so the scheduler can verify its
-    copy.
+    The scheduler receives the full CIB once, and afterwards only patches. If a patch is missed, the full CIB is sent
+    again before the next run. Each request includes the CIB version and configuration digest, so that the scheduler can
+    verify its copy.
     """
 
     def __init__(

@@ -12,10 +12,11 @@ _Result = TypeVar("_Result")
 
 
 class WorkerThread:
-    """Runs blocking jobs sequentially in one thread.
+    """Runs blocking jobs one at a time in a single thread.
 
-    A `ThreadPoolExecutor` still holds the GIL for cleanup after it wakes the event loop. This thread wakes the loop
-    just before it sleeps, which makes a replicated configuration change about 5% faster.
+    Using this class instead of `ThreadPoolExecutor` makes a CIB configuration change about 5% faster. An executor
+    thread keeps the GIL for cleanup after it has signalled a result, which delays the event loop. This thread signals
+    the result as its last step before sleeping.
     """
 
     def __init__(self, name: str) -> None:

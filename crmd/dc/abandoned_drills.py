@@ -18,7 +18,7 @@ STARTS_WITHIN_S = 2 * 3600
 
 
 class Undo(Enum):
-    """A step in the rollback of a live drill."""
+    """One step in undoing the changes of a live drill, which is a failure test on the running cluster."""
 
     RELEASE = auto()
     """Take the node out of the standby that the drill set."""
@@ -28,7 +28,7 @@ class Undo(Enum):
 
 
 class DrillObservation(msgspec.Struct, frozen=True):
-    """The state of a live drill as the DC observes it."""
+    """The DC's current information about a live drill, which is a failure test on the running cluster."""
 
     mark: DrillMark
     alive: str
@@ -52,9 +52,11 @@ class DrillWatch:
         self._given_up_at: int | None = None
 
     def check(self, seen: DrillObservation | None, now: int) -> list[Undo | Note]:
-        """Return the rollback steps and log records that are due. A step is repeated until it has succeeded.
+        """Check whether a live failure drill must be rolled back, and return the rollback steps to run and the messages
+        to log.
 
-        `seen` is None if there is no drill or this node is not the DC.
+        Later calls return the same step again until it has succeeded. `seen` is the drill's current state, or None if
+        no drill is running or this node is not the DC.
         """
         if seen is None or seen.mark.key != self._key:
             self._key, self._heard_at, self._given_up_at = seen.mark.key if seen else "", now, None

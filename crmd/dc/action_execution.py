@@ -78,10 +78,11 @@ _UNANSWERED_PROBE = (
 
 
 class Execution:
-    """Tracks the running transitions and all operations in flight in the cluster.
+    """Tracks the running transitions and all unfinished operations in the cluster.
 
-    Invariant: no two transitions have unfinished actions for the same resource, or for resources that were related when
-    the later transition was computed.
+    Several transitions can run at once, but only for independent resources. Two transitions never have unfinished
+    actions for the same resource. The same holds for resources that were related to each other when the later
+    transition was computed.
     """
 
     def __init__(
@@ -163,8 +164,8 @@ class Execution:
     def may_compute(self, now: Milliseconds) -> bool:
         """Return whether the scheduler may run now.
 
-        It may if no action is in progress, or if the only ones are resource operations that have already been running
-        for PATIENCE_MS.
+        Normally the scheduler waits until all actions have finished. It stops waiting once the only unfinished actions
+        are resource operations that have been running for at least PATIENCE_MS.
         """
         if not self.busy:
             return True
@@ -184,9 +185,10 @@ class Execution:
 
     @property
     def left_out(self) -> str:
-        """Text for the log that names the busy resources that the scheduler run skipped.
+        """A log message fragment that names the resources that the scheduler skipped because they had unfinished
+        actions.
 
-        The saved scheduler input does not show them.
+        The log is needed because the saved scheduler input does not record which resources were skipped.
         """
         names = dict.fromkeys(one.resource for one in sorted(self._excluded))
         return (
@@ -206,7 +208,7 @@ class Execution:
 
     @property
     def graph(self) -> Graph | None:
-        """The graph in progress, or the last one."""
+        """The graph of the current transition, or of the last transition if none is running."""
         return self._transition.graph if self._transition is not None else None
 
     def under_way(self, nodes: set[str] | None = None) -> list[InFlightOperation]:
@@ -228,8 +230,8 @@ class Execution:
     def check_excluded_resources(self, now: Milliseconds) -> None:
         """Request a scheduler run if a resource that the last run skipped as busy has now finished its actions.
 
-        The current transition continues if possible. Aborting it could make two chains of slow actions abort each other
-        indefinitely, each after its first step.
+        If possible, the current transition is not aborted. Otherwise two resources with slow actions could keep
+        aborting each other's transitions, and neither would get past its first action.
         """
         if not self._excluded:
             return
@@ -255,7 +257,10 @@ class Execution:
         return due
 
     def prepare(self, graph: Graph) -> int:
-        """Create a transition for `graph`, alongside any unfinished ones, and return its number of actions."""
+        """Create a transition from `graph` without starting it, and return its number of actions.
+
+        Earlier unfinished transitions keep running.
+        """
         assert self.all_busy_excluded, (
             "a new transition must exclude all resources that still have an operation in progress"
         )
@@ -282,10 +287,11 @@ class Execution:
     def abort(
         self, reason: str, now: Milliseconds, priority: int = INFINITY, due: Due = Due.NOW, *, own: bool = False
     ) -> None:
-        """Abort the unfinished transitions and request a scheduler run.
+        """Abort the unfinished transitions and request a scheduler run. Actions with a priority below `priority` no
+        longer start.
 
-        Actions with a priority below `priority` no longer start. Set `own` if the transition itself caused the abort,
-        so that the backoff for repeating transitions is not reset.
+        The DC delays a transition that keeps repeating, and an abort normally resets that delay. Set `own` to keep the
+        delay when the abort was caused by the transition itself rather than by an external event.
         """
         if not own:
             self.repetition.on_external_event()
@@ -323,7 +329,10 @@ class Execution:
                     self._process_effects(now)
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
-        """Handle the loss of a joined remote node's link: remember its operations in flight, then fail them."""
+        """Handle a lost connection to a remote node.
+
+        Record which of its resources had an operation in progress, and mark those operations as failed.
+        """
         self.routes.apply(node, LinkLost(self.resources_in_flight(node)))
         self.node_unavailable(node, now)
 
@@ -334,10 +343,12 @@ class Execution:
     def bundle_node_updates(
         self, host: str, table: ResourceTable | None, parts: dict[str, NodeReport]
     ) -> list[Request]:
-        """Return the CIB updates for the bundle nodes whose containers run on a joining host.
+        """Return the CIB updates for the bundle nodes whose containers run on `host`, a cluster node that is joining
+        the DC.
 
-        `parts` holds the state that the host reported for each node. A bundle node that has since moved to another host
-        is removed from `parts`. The scheduler then finds its container active on both hosts and stops it.
+        `parts` maps node names to the state that `host` reported for them. If a bundle node is known to have moved to
+        another host, its entry is deleted from `parts`. The scheduler will find that container active on both hosts and
+        stop it.
         """
         requests = self.routes.held_by(table) if table is not None and self._join.find(host) is not None else []
         for node in self.routes.bundle_nodes_on(host) if table is not None else ():
@@ -354,7 +365,10 @@ class Execution:
         return requests
 
     def take_over(self, parts: dict[str, NodeReport], table: ResourceTable | None, now: Milliseconds) -> None:
-        """Track a joining node's operations in flight, and write its unrecorded results."""
+        """Start tracking the operations that were already running on a node when it joined this DC.
+
+        Also write the node's operation results that are not yet in the CIB.
+        """
         host = next(iter(parts))
         for node, part in parts.items():
             found = (
@@ -382,7 +396,10 @@ class Execution:
                 self.results.receive(node, tuple(part.results), now)
 
     def _process_effects(self, now: Milliseconds) -> None:
-        """Perform the pending effects of the transitions. Call this after every change to a transition."""
+        """Carry out the work that the running transitions have queued, such as sending actions to nodes.
+
+        Call this after every change to a transition.
+        """
         if self._older:
             for transition in self._open:
                 transition.resume(now)
@@ -443,7 +460,11 @@ class Execution:
             self.routes.send(node, Order(stamp, operation_of(action, key)))
 
     def _log_request(self, action: Action, key: str, node: str) -> None:
-        """Log an action request. The transition number comes from `key`, because several transitions may be open."""
+        """Log that the DC has asked a node to run an action.
+
+        The logged transition number is taken from the transition key `key`, because several transitions can run at
+        once.
+        """
         parsed = TransitionKey.parse(key)
         number = self.number if parsed is None else parsed.transition
         self._outbox.note(
@@ -539,7 +560,7 @@ class Execution:
         self.results.write(node, (result,))
 
     def _transition_of(self, number: int) -> Transition | None:
-        """Return the transition with this number if it is the newest one or is still open."""
+        """Return the transition with this number. Return None if it has finished and a newer transition exists."""
         newest = self._transition
         if newest is not None and newest.number == number:
             return newest
@@ -555,7 +576,7 @@ class Execution:
     def judge(self, node: str, result: Finished) -> Judgement:
         """Determine whether an operation result is the one that its transition expected.
 
-        A result from a different node than the action's does not complete the action.
+        A result completes an action only if it comes from the node on which the action was scheduled.
         """
         judgement = judge(result, transition := self._transition_for_result(result), self._uuid, self._offsets)
         action = transition.action(judgement.action) if transition and judgement.action is not None else None
@@ -568,7 +589,10 @@ class Execution:
         self._adopted.ended(node, result.operation.transition_key, result.operation.resource)
 
     def apply_result(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
-        """Apply a recorded result to its transition: confirm the action, or log the failure and abort."""
+        """Update a transition with an operation result that has been written to the CIB.
+
+        An expected result completes the action. A failure is logged and aborts the transition.
+        """
         operation = result.operation
         what = f"{operation.resource}_{operation.action}_{operation.interval_ms} on {node}"
         if judgement.verdict == "known":
@@ -600,7 +624,9 @@ class Execution:
         self.abort(f"{what}: {judgement.verdict} result {result.exit_code}", now, own=own)
 
     def on_action_reply(self, node: str, done: OrderDone, now: Milliseconds) -> None:
-        """Handle a node's reply to an action request that produces no operation result."""
+        """Handle a node's reply for a transition action that finished without a resource agent result to record in the
+        CIB.
+        """
         for each in (node, *self.routes.bundle_nodes_on(node)) if self._adopted else ():
             for operation in self._adopted.ended(each, done.key):
                 self._delete_pending_entry(each, operation.resource, done.key)
@@ -665,7 +691,7 @@ class Execution:
         return ordered.action(identity) if ordered is not None and waits else None
 
     def end(self, action: Action, now: Milliseconds, *, done: bool) -> None:
-        """Confirm or fail an action in flight in the newest transition."""
+        """Mark a running action of the newest transition as completed or, if `done` is false, as failed."""
         assert self._transition is not None
         end = self._transition.confirm if done else self._transition.fail
         end(action.id, now)

@@ -76,7 +76,10 @@ class Dampening:
             self._outbox.send(origin, ForwardAnswer(asked, Done(0)))
 
     def _broadcast(self, news: Dampened) -> None:
-        """Send a dampened attribute's unwritten value to the members, because agents can query other nodes' values."""
+        """Send all cluster nodes a dampened attribute's new value, which is not in the CIB yet.
+
+        Every node needs the value, because its resource agents can query the attributes of other nodes.
+        """
         members = self._join.members
         if able := tuple(each.member.name for each in members if each.request and WAITING_VALUES in each.request.knows):
             self._outbox.put(SendToMembers(able, news))

@@ -93,7 +93,7 @@ class DcClients:
         self._queue.append((origin, message))
 
     def unserved_fencings(self) -> list[tuple[str, int]]:
-        """Return the origin and number of each fencing request that is still queued."""
+        """Return (requesting node, request number) for each client fencing request that the DC has not started yet."""
         return [(origin, message.number) for origin, message in self._queue if isinstance(message.request, Fence)]
 
     def serve(self, now: Milliseconds) -> None:
@@ -203,18 +203,19 @@ class DcClients:
     def _stops_removed(self, node: str) -> bool:
         """Return whether the cluster will stop orphaned resources (deleted from the configuration) on this node.
 
-        If so, a cleanup keeps an orphan's operation history even if it names the orphan, because the request may
-        predate the deletion.
+        In that case, a cleanup must keep an orphan's operation history, so that the orphan is still stopped. This
+        applies even to a cleanup of that specific resource, which may have been requested before the resource was
+        deleted.
         """
         options = self._cib.options()
         is_here = self._join.find(node) is not None or self._execution.routes.accepts_requests(node)
         return options.stop_removed_resources and not options.maintenance_mode and is_here
 
     def _is_awaited(self, node: str, resource: str) -> bool:
-        """Return whether a resource may be live-migrating to the node.
+        """Return whether a live migration of the resource to `node` may be in progress.
 
-        Its history there must be kept, because it is the only record of the migration if the source fails. The resource
-        is probed afterwards in any case.
+        A cleanup must then keep the resource's operation history on `node`. If the source node fails, that history is
+        the only record of the migration. The resource is still probed afterwards.
         """
         return may_arrive(self._cib.history(node, resource)) or any(
             (each.node, each.operation.resource) == (node, resource)
@@ -305,7 +306,9 @@ def fencing_reply(done: FencingDone) -> Done | Failed:
 
 
 def _is_selected_failure(entry: HistoryEntryView, request: CleanupResource) -> bool:
-    """Return whether the entry is a failure of the operation and interval that the request names, if any."""
+    """Return whether an operation history entry is a failure that matches a cleanup request's optional filters for
+    operation and interval.
+    """
     return (
         request.operation in ("", entry.operation)
         and (request.interval_ms < 0 or request.interval_ms == entry.interval_ms)

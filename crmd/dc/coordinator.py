@@ -87,9 +87,10 @@ class Hold(NamedTuple):
 
 
 class Coordinator:
-    """Directs the cluster during one term of office of this node as DC.
+    """The DC's main logic: it lets nodes join, runs the scheduler and executes transitions.
 
-    State that outlives the term is passed to the constructor.
+    A new instance is created each time this node is elected DC. State that must survive an election is passed to the
+    constructor.
     """
 
     def __init__(
@@ -106,10 +107,10 @@ class Coordinator:
         cluster: ClusterSettings,
         last_request: int = 0,
     ) -> None:
-        """Create the DC's coordinator for a new term of office.
+        """Create the DC's main logic after this node has won an election.
 
-        `last_request` is the number of this node's last scheduler request. Numbering continues from it, so that a late
-        reply about an outdated CIB cannot be mistaken for a reply in this term.
+        `last_request` is the number of this node's last request to the scheduler. Numbering continues from there, so
+        that a late reply to a request from before the election cannot be mistaken for a current one.
         """
         self.term = term
         self.join = join
@@ -172,10 +173,11 @@ class Coordinator:
         hold: Hold,
         now: Milliseconds,
     ) -> None:
-        """Start this node's term as DC by sending join offers to all members.
+        """Start acting as the DC by sending join offers to all members.
 
-        `known` lists the members whose state this node recorded in its `previous` term. `left` maps the nodes that left
-        cleanly to their last generation. The scheduler does not run until `hold` ends.
+        `previous` identifies this node's last period as DC, and `known` lists the members whose state it wrote to the
+        CIB in that period. `left` maps each node that left cleanly to its last incarnation number. `hold` delays the
+        first scheduler run.
         """
         self._left, self._hold, self._quorum = left, hold, quorum
         if own is not None:
@@ -195,9 +197,11 @@ class Coordinator:
     def is_outranked_by(self, request: JoinRequest) -> bool:
         """Return whether a member that joins late has a newer CIB than the one that this DC chose for the cluster.
 
-        If the DC chose among only a minority of the nodes, the chosen CIB may lack acknowledged changes. This DC has
-        then acknowledged no write yet, so it can safely choose again. A CIB chosen among a majority contains every
-        acknowledged change. It is marked with this DC's term, and so ranks above any late member's CIB.
+        This can happen only if the DC compared the CIBs of a minority of the nodes, and so may have missed acknowledged
+        changes. Choosing again is then safe, because a DC without a majority has not acknowledged any write.
+
+        A CIB that was chosen among a majority contains every acknowledged change. It is marked with this DC's term of
+        office, which makes it newer than the CIB of any late member.
         """
         if not self._agreed or request.term != self.term:
             return False
@@ -205,12 +209,14 @@ class Coordinator:
         return choose([own, request.point]) == 1 and relation(own, request.point) is not Relation.SAME
 
     def outranking_round(self, request: JoinRequest) -> int | None:
-        """Check whether a member's executor would reject this DC as outdated. If so, return the election round to
-        exceed.
+        """Check whether a joining node's executor would reject this DC's requests because the DC's election round is
+        too low.
 
-        Otherwise return None. If all controllers restart without a membership change, they count election rounds from 1
-        again. The executors keep running, and reject any request from a lower round than the highest that they have
-        accepted.
+        If so, return the round number that a new election must exceed. Otherwise return None.
+
+        An executor rejects requests from any round below the highest that it has accepted. This becomes a problem if
+        all controllers restart without a membership change. They then count rounds from 1 again, while the executors
+        keep running.
         """
         stamp = request.table.newest_stamp if request.table is not None else None
         if stamp is None or request.term != self.term:
@@ -251,9 +257,9 @@ class Coordinator:
             self.execution.receive_results(sender, message.results, now)
 
     def on_confirmation_timeout(self, state: State, now: Milliseconds) -> None:
-        """Restart the join of each member that did not confirm in time that it received the updated node states.
+        """Make a member join again if it has not confirmed in time that it received the updated node states.
 
-        The join has its own timeouts.
+        If the member still does not respond, the join timeout deals with it.
         """
         for name in self.register.unconfirmed():
             entry = self.join.find(name)
@@ -262,7 +268,7 @@ class Coordinator:
             self._phase_changed(entry, "not responding", state, now)
 
     def on_action_reply(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
-        """Handle a member's reply to an action request that produces no operation result."""
+        """Handle a member's reply for an action that finished without a resource agent result to record in the CIB."""
         self.join.no_longer_in_flight(sender, message.key)
         self.clients.reloads.on_action_reply(sender, message)
         if not self.clients.on_action_reply(message):
@@ -350,10 +356,10 @@ class Coordinator:
         return False
 
     def on_cib_fetched(self, sender: str, message: CibHere) -> None:
-        """Pass the newest CIB, fetched from another member, to the local replica.
+        """Pass the newest CIB, which the DC fetched from another member, to the local CIB replica.
 
-        The join continues only when `adopted` is called. Parsing can be slow, and if the replica took the DC role
-        before it finished, it would distribute its old CIB.
+        The join then pauses until the replica has parsed and installed that CIB, and `adopted` is called. If the join
+        continued earlier, the replica would distribute its old CIB to the other nodes.
         """
         if sender == self._fetching and message.term == self.term:
             self._outbox.cancel(FETCH_TIMER)
@@ -378,10 +384,11 @@ class Coordinator:
                 self.join.offer(entry.member.name, now)
 
     def fetch_timed_out(self, now: Milliseconds) -> None:
-        """Handle a timeout in fetching the newest CIB: make its member join again, and allow more time for the next
-        fetch.
+        """Handle a timeout while fetching the newest CIB from a member. Make that member join again, and allow more
+        time for the next fetch.
 
-        That CIB may hold acknowledged changes, so another is chosen only if the member fails to join.
+        The DC falls back to an older CIB only if the member fails to rejoin, because doing so could lose acknowledged
+        changes.
         """
         if name := self._fetching:
             self.fetch_failed("timed out")
@@ -401,9 +408,10 @@ class Coordinator:
 
     @property
     def must_stop(self) -> bool:
-        """Whether this partition must stop its resources without delay, because it has neither quorum nor fencing.
+        """Whether this partition must stop its resources immediately, because it has no quorum and fencing is disabled.
 
-        The quorate partition starts those resources after a fixed time.
+        Without fencing, the quorate partition starts the same resources after a fixed time. Any delay here could leave
+        them running twice.
         """
         options = self._cib.options()
         return not (self._quorum.quorate or options.stonith_enabled or options.no_quorum_policy in ("ignore", "freeze"))
@@ -458,8 +466,9 @@ class Coordinator:
         self.take_role()
 
     def take_role(self) -> None:
-        """Make the local CIB replica the one that the members replicate from, once it holds the CIB chosen in
-        the join.
+        """Make the local CIB the primary copy that the other nodes replicate.
+
+        This happens only after the newest CIB among the joining nodes has been installed locally.
         """
         if not self._agreed:
             return
@@ -477,7 +486,10 @@ class Coordinator:
         )
 
     def record(self, now: Milliseconds) -> bool:
-        """Write the state of all nodes to the CIB. Return whether the local node had not been recorded before."""
+        """Write the state of all nodes to the CIB.
+
+        Return True if this is the first time since its election that the DC has written its own state.
+        """
         own = self._me.name not in self.recorded_members()
         self.execution.disturbed_at = None  # All members have reported, so skip transition-delay.
         self.register.record(self._quorum, self._left, now)
@@ -485,14 +497,17 @@ class Coordinator:
         return own
 
     def record_watchdog_fencing(self, now: Milliseconds) -> None:
-        """Record that nodes support watchdog self-fencing, which allows resources to start without a fence device."""
+        """Enable the `have-watchdog` property when watchdog self-fencing becomes available.
+
+        Resources can then start without a fence device.
+        """
         if self._agreed and self._quorum.config_writes and (requests := self._cib.missing_watchdog()):
             self._outbox.write(Upkeep("enable have-watchdog"), requests, force=True)
             self.execution.abort("watchdog self-fencing became available", now)
 
     @property
     def answered(self) -> tuple[str, ...]:
-        """The members that reported their CIB history in this term."""
+        """The members that have sent their CIB version history to this DC since its election."""
         return tuple(sorted(self._answered))
 
     # Scheduling
@@ -550,9 +565,9 @@ class Coordinator:
         )
 
     def _transition_delay(self) -> Hold:
-        """Return the delay that `transition-delay` imposes on the next scheduler run.
+        """Return the delay that the `transition-delay` property imposes on the next scheduler run.
 
-        It counts from the first event, so constant events cannot extend it.
+        The delay starts at the first event that requires a run, so later events cannot postpone the run indefinitely.
         """
         since, delay = self.execution.disturbed_at, self._cib.options().transition_delay_ms
         return Hold(Milliseconds(since + delay if since is not None else 0), "for further events (transition-delay)")
@@ -655,8 +670,8 @@ class Coordinator:
     def enter_idle(self, now: Milliseconds) -> None:
         """Enter the idle state and set the timer for the next periodic or time-based scheduler run.
 
-        For nodes that have now been probed, also delete the CIB records that they left resources running or ran another
-        cluster manager.
+        Also clean up the node attributes which record that a node stopped with resources still running, or was run by
+        another cluster manager. They are deleted once the node's resources have been probed.
         """
         if not self.execution.unfinished:
             # The plan is complete. Drop it, so that the status does not say that a fenced node must be fenced.
@@ -732,7 +747,10 @@ class Coordinator:
         self._outbox.timer(BEAT_TIMER, now + self._settings.beat_ms)
 
     def beat(self, state: State, advice: Notices, now: Milliseconds) -> None:
-        """Broadcast the DC's periodic status, and record slow operations as pending."""
+        """Broadcast the DC's periodic status message.
+
+        Also write a "pending" entry to the CIB history for each long-running operation.
+        """
         self._outbox.send("", self._status(state, advice, self._cib.wall))
         self._beat(now)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE) and (
@@ -764,10 +782,11 @@ class Coordinator:
         }
 
     def known_to_next_term(self) -> dict[str, Member]:
-        """Return the members that need not report their full resource state again if this node is re-elected DC.
+        """Return the members that need not report their full resource state again if this node is re-elected DC,
+        because the CIB already has it.
 
-        Their state is already in the CIB. Members with an operation recorded as pending are excluded, because the
-        request may never have reached them.
+        A member with a "pending" operation in the CIB is not included. That entry may be wrong, because the member may
+        never have received the operation.
         """
         known = self.recorded_members()
         for node, operation, _ in self.execution.under_way():

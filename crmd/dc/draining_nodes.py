@@ -11,9 +11,10 @@ from crmd.states import State
 
 
 def blocks_scheduling(draining: tuple[str, ...], state: State, *, fencing: bool) -> bool:
-    """Return whether scheduling must wait for a node that is stopping its resources after dropping out of the cluster.
+    """Return whether the scheduler must wait for a node that dropped out of the cluster to finish stopping its
+    resources.
 
-    With fencing enabled, the node is fenced instead.
+    There is no wait if fencing is enabled, because such a node is fenced.
     """
     return bool(draining) and not fencing and state is State.POLICY_ENGINE
 

@@ -56,7 +56,7 @@ class Transitions(Protocol):
         """Return the given action if it is waiting for its result, or None."""
 
     def end(self, action: Action, now: Milliseconds, *, done: bool) -> None:
-        """Confirm or fail an action in flight."""
+        """Mark a running action as completed or, if `done` is false, as failed."""
 
     def abort(self, reason: str, now: Milliseconds) -> None:
         """Abort the open transitions and request a scheduler run."""
@@ -65,7 +65,7 @@ class Transitions(Protocol):
         """Fail the actions in flight on an unavailable node."""
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
-        """Handle the loss of a joined remote node's link."""
+        """Handle a lost connection to a remote node, by failing the operations that were running on it."""
 
 
 @dataclass(slots=True)
@@ -81,7 +81,7 @@ class _Fencing:
 
 
 class FencingRequests:
-    """Tracks the fencing requests of one DC term."""
+    """Tracks the fencing requests that this DC has made since its election."""
 
     def __init__(
         self,
@@ -149,8 +149,10 @@ class FencingRequests:
         return (transition, action.id) in asked
 
     def resets_changed(self, now: Milliseconds) -> None:
-        """Request the fencing of any node that another member was fencing, if that member's attempt ended without
-        success.
+        """Take over fencing that another member failed to complete.
+
+        The DC does not fence a node while another member is already fencing it. If that member's attempt has ended
+        without success, the DC now sends its own fencing request.
         """
         for identity, entry in list(self._requests.items()):
             known = self.fenced.get(entry.target) == self._resets.last_seen(entry.target)
@@ -163,7 +165,7 @@ class FencingRequests:
     # outcomes
 
     def known_down(self, target: str, action: FenceAction, incarnation: int, now: Milliseconds) -> None:
-        """Record a fencing or a manual confirmation that the current transition did not request."""
+        """Record that a node was fenced, or manually confirmed as down, independently of the current transition."""
         self._last += 1
         self._requests[self._last] = _Fencing(target, action, 0, 0)
         self.done(self._last, True, "", incarnation, now)
@@ -192,7 +194,10 @@ class FencingRequests:
             self._record_fenced(identity, incarnation, now)
 
     def had_time_to_reboot(self, identity: int, incarnation: int, now: Milliseconds) -> None:
-        """Record a joined member as fenced after it has had time to reboot itself."""
+        """Record a member as fenced once the time allowed for it to reboot itself has passed.
+
+        Do nothing if the fencing request has already ended.
+        """
         if identity in self._requests:
             self._record_fenced(identity, incarnation, now)
 
@@ -258,8 +263,8 @@ class FencingRequests:
     def _failed(self, entry: _Fencing, reason: str, now: Milliseconds) -> None:
         """Log a failed fencing attempt and schedule a retry with exponential backoff.
 
-        After stonith-max-attempts failures, only another scheduler run triggers a retry. The rest of the transition
-        then continues, except for the actions that require the node to be down.
+        After `stonith-max-attempts` failures, the retries stop until the next scheduler run. The transition then
+        continues without the actions that depend on the fencing.
         """
         failures = self._failures.get(entry.target, 0) + 1
         self._failures[entry.target] = failures

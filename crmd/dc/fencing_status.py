@@ -12,21 +12,23 @@ from crmd.peer_messages import NO_FENCING, FencingHere
 
 
 class ClusterFencingStatus:
-    """The latest fencer status of each member during one DC term."""
+    """The DC's record of the running and completed fencing operations that each member has reported."""
 
     def __init__(self, last_seen: Callable[[str], int]) -> None:
         """Create the tracker of the members' fencing activity.
 
-        `last_seen` returns the generation (incarnation number) with which a node was last a member, or 0 if it never
-        was.
+        The function `last_seen` returns a node's last known incarnation number, which changes each time the node
+        restarts. It returns 0 for a node that has never been a member.
         """
         self.last_seen = last_seen
         self._reported: dict[str, FencingHere] = {}
 
     def update(self, member: str, fencing: FencingHere | None) -> tuple[str, ...]:
-        """Store a member's fencer status, and return the nodes that it newly reports as fenced since they last started.
+        """Store a member's report of its fencing operations, and return the nodes that it reports as fenced for the
+        first time.
 
-        `fencing` is None for a member that runs an earlier release.
+        A node is not returned if it has restarted and rejoined since that fencing. `fencing` is None if the member runs
+        an earlier release, which sends no such report.
         """
         before = self._reported.pop(member, NO_FENCING)
         if fencing is None:

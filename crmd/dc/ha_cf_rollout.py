@@ -73,14 +73,16 @@ class FileChanges:
             self._advance(now)
 
     def member_unavailable(self, name: str, now: Milliseconds) -> None:
-        """Record a failure for a member whose controller exited before replying."""
+        """Mark the current change to ha.cf or authkeys as failed on a member whose controller exited before
+        replying.
+        """
         if name in self._answers and self._answers[name] is None:
             text = "the controller exited before it replied"
             self._answers[name] = FilesTaken(self._number, ok=False, problems=(text,))
             self._advance(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """Record a failure for each member that has not replied in time."""
+        """Mark the current change to ha.cf or authkeys as failed on each member that has not replied in time."""
         late = FilesTaken(self._number, ok=False, problems=(f"no reply within {ANSWER_MS // 1000} s",))
         self._answers = {name: taken or late for name, taken in self._answers.items()}
         self._advance(now)
@@ -126,7 +128,8 @@ def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
 def _missing_keys(answers: dict[str, FilesTaken]) -> list[str]:
     """Return an error for each member that would use a key from authkeys that other members lack.
 
-    This is checked for every change, because members reload their entire files, including any manual edits.
+    The check is needed even for a change to ha.cf alone. Every change makes the members reload both files, which also
+    activates any manual edits.
     """
     keys = {name: taken.keys for name, taken in answers.items() if taken.keys is not None}
     problems = []

@@ -17,7 +17,11 @@ class Load:
         """The number of live migrations in which each node takes part."""
 
     def add(self, executor: str | None, migration: tuple[str, ...], sign: int = 1) -> None:
-        """Count an action that starts or, with `sign=-1`, ends. `executor` is the node that runs it, if any."""
+        """Update the counters of running actions.
+
+        `sign` is 1 when an action starts and -1 when it ends. `executor` is the node that runs the action, or None if
+        the action has no node.
+        """
         self.all += sign
         if executor is not None:
             self.jobs[executor] += sign

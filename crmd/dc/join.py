@@ -67,7 +67,9 @@ class JoinMember:
 
 
 class Join:
-    """Tracks the joins of all members during one DC term."""
+    """Tracks each member's progress through the join, in which the member accepts this DC and reports its resource
+    state.
+    """
 
     def __init__(
         self,
@@ -170,7 +172,10 @@ class Join:
         self._outbox.send(entry.member.name, Offer(self.term, self._incarnation, previous, tells_first=True))
 
     def requested(self, name: str, request: JoinRequest, now: Milliseconds) -> bool:
-        """Store a member's join request. Return False if the member is unknown or the request is for another term."""
+        """Store a member's join request.
+
+        Return False if the member is unknown or the request belongs to a different DC election.
+        """
         entry = self._members.get(name)
         if entry is None or request.term != self.term:
             return False
@@ -202,10 +207,11 @@ class Join:
         return True
 
     def add_late_results(self, name: str, results: tuple[Finished, ...]) -> bool:
-        """Add operation results to a member's join request, unless its contents have already been written to the CIB.
+        """Merge operation results that arrive during a member's join into its stored join request, and return whether
+        they were merged.
 
-        Return whether the results were added. If they were written immediately, the older state in the join request
-        would overwrite them.
+        Writing the results directly to the CIB would lose them, because the older state in the join request is written
+        later. If the join request has already been written, nothing is merged.
         """
         entry = self._members.get(name)
         if entry is None or entry.request is None or entry.recorded or entry.phase is not JoinPhase.CONFIRMED:
@@ -226,10 +232,10 @@ class Join:
             entry.request = replace(entry.request, in_flight=left)
 
     def expired(self, now: Milliseconds) -> None:
-        """Give up on the members whose join has timed out, by marking them as GONE.
+        """Mark each member whose join has timed out as GONE, so that the DC continues without it.
 
-        A member gets more time instead while others are still answering, while no majority has accepted this DC, or, up
-        to a limit, if fencing is disabled.
+        The timeout is extended while replies from other members are still arriving, or while no majority has accepted
+        this DC. If fencing is disabled, it is also extended, up to UNFENCED_BOUND_MS.
         """
         accepted, quiet_at = self._accepted_by_most, Milliseconds(self._answered_at + self._join_bound_ms // 2)
         for name, entry in self._members.items():
@@ -269,7 +275,7 @@ class Join:
         self._outbox.note("error", "join.unheard", text, node=name)
 
     def exclude(self, name: str) -> None:
-        """Mark a fenced member as GONE immediately."""
+        """Stop waiting for a fenced member to join, by marking it as GONE."""
         entry = self._members.get(name)
         if entry is not None and name != self._me:
             entry.phase = JoinPhase.GONE

@@ -7,12 +7,14 @@ from crmd.dc.join import JoinMember
 
 
 def chosen_member(candidates: list[JoinMember], me: str) -> JoinMember:
-    """Return the member whose CIB the cluster should use.
+    """Return the member whose CIB the cluster should use. `candidates` must be non-empty, and each must have sent a
+    join request.
 
-    `candidates` must be non-empty, and each must have sent a join request. The version histories decide (see
-    `cib.replication.version_history.choose`). If the configurations are equal, a running controller's CIB beats one
-    that was just read from disk, whichever DC terms they carry. The disk copy has no status section, so it would be a
-    different document with the same version. The local CIB wins any remaining tie.
+    The CIB with the newest version history is chosen (see `cib.replication.version_history.choose`).
+
+    If the configurations are equal, a CIB that is in use is always preferred to one that was just loaded from disk,
+    even if the latter comes from a later DC. A CIB from disk has no status section, so choosing it would give two
+    different documents the same version. The local CIB wins any remaining tie.
     """
     ordered = sorted(candidates, key=lambda entry: (_is_cold(entry), entry.member.name != me, entry.member.name))
     best = ordered[choose([_point(entry) for entry in ordered], cold_start=all(map(_is_cold, ordered)))]

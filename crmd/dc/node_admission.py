@@ -74,10 +74,10 @@ class Admission:
         return self._last
 
     def on_reply(self, name: str, number: int) -> str:
-        """Handle a member's reply to the DC's query, which proves that it is alive and has received the node states.
+        """Handle a member's confirmation that it is alive and has received the latest node states.
 
-        Return the member's name if it was barred from running resources during a fencing and may now run them.
-        Otherwise return an empty string.
+        A member is barred from running resources while a fence device may still reset it. If this confirmation lifts
+        that bar, return the member's name. Otherwise return an empty string.
         """
         # Query numbers decrease, and a reply also confirms all earlier queries.
         if number <= self._awaited.get(name, number - 1):
@@ -107,9 +107,9 @@ class Admission:
         return tuple(self._held)
 
     def resets_changed(self) -> None:
-        """Ask each member whose fencing has ended whether it is still alive.
+        """Query each member that was the target of a fencing attempt that has now ended.
 
-        It may run resources only after it replies.
+        The attempt may have reset the member, so it may run resources only after it has replied.
         """
         for name, asked in self._held.items():
             if self._resets.under_way(name):

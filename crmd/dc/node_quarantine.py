@@ -11,12 +11,13 @@ from crmd.recorded.cib_view import NodeRow
 
 
 def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: ClusterOptions) -> bool:
-    """Return whether a member must be given no resources until its partition has quorum.
+    """Return whether a member must be given no resources until its partition has quorum. `row` is the member's state in
+    the CIB.
 
-    `row` is the member's state in the CIB. With no-quorum-policy=freeze, a partition without quorum keeps its resources
-    and may move them between its nodes. The majority may already have recorded a newly started node as down, and would
-    not fence it again. A resource that moved to that node could then be started twice. This cannot happen to a node
-    that already has active resources.
+    This protects newly started nodes under no-quorum-policy=freeze, where a partition without quorum may still move
+    resources between its nodes. The quorate partition may have recorded such a node as down, and would not fence it
+    before recovering resources. A resource that had moved to the node would then run twice. The risk does not apply to
+    a node that already has active resources.
     """
     if request.met_quorum or options.no_quorum_policy != "freeze" or not options.stonith_enabled:
         return False
@@ -40,15 +41,17 @@ def lost_idle_nodes(
 ) -> tuple[str, ...]:
     """Return the lost nodes that certainly run no resources and therefore need no fencing.
 
-    These are nodes that the CIB records as barred from running resources. Such a node was idle when it joined. That DC
-    sent it no action, because the record is removed from every member's CIB before a node's first action
-    (`crmd.dc.node_admission`). Two checks rule out that a later DC sent it one:
+    These are the nodes that the CIB marks as quarantined (barred from running resources). A quarantined node ran
+    nothing when it joined. The DC that quarantined it has not started anything on it either, because a DC first removes
+    the mark from every member's CIB (see `crmd.dc.node_admission`).
 
-    - All current members last followed the same DC in the same term, and that DC is among them. So none of them was a
-      later DC.
+    Two more conditions ensure that no later DC has started a resource on the node:
 
-    - All lost nodes are recorded as barred. A DC among them has no running resource to move. It cannot start one until
-      it has fenced this partition's nodes, which its CIB shows as members.
+    - All current members last followed the same DC from the same election, and that DC is still a member. So no current
+      member has been a later DC.
+
+    - All lost nodes are quarantined. If one of them became DC, it has no running resource to move. To start a resource,
+      it would first have to fence the nodes of this partition, which its CIB shows as members.
     """
     silent = [
         name

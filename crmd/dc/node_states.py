@@ -33,7 +33,10 @@ from pengine.graph import Busy
 
 
 class NodeRegister:
-    """Writes the node states to the CIB during one DC term."""
+    """The DC's component that writes each node's membership and resource state to the CIB.
+
+    Each newly elected DC creates a new instance.
+    """
 
     def __init__(
         self,
@@ -89,7 +92,8 @@ class NodeRegister:
     def on_confirmation(self, sender: str, number: int, now: Milliseconds) -> None:
         """Handle a member's confirmation that it has received the node states.
 
-        If the member was barred from running resources during a fencing that has now ended, allow it to run them.
+        The confirmation also proves that the member is alive. If a fencing attempt against it has ended, the member is
+        now allowed to run resources again.
         """
         if name := self._gate.on_reply(sender, number):
             self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
@@ -112,9 +116,10 @@ class NodeRegister:
         self._gate.remove_member(sender)
 
     def on_fencer_status(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
-        """Store a member's new fencer status.
+        """Store a member's latest report of its fencing operations.
 
-        Act on it only if `recorded` is true, meaning that this DC has already written the node states to the CIB.
+        `recorded` says whether this DC has written the node states to the CIB yet. Until it has, the report is only
+        stored and triggers no action.
         """
         over = self._resets.update(sender, fencing)
         if recorded:
@@ -133,15 +138,20 @@ class NodeRegister:
         self._execution.fencings.resets_changed(now)
 
     def _release_silent(self, now: Milliseconds) -> None:
-        """Allow resource starts again once the fencing of a node that was lost while running no resources has ended."""
+        """Run the scheduler again when the fencing of a lost node that was recorded as running no resources has ended.
+
+        Resource starts were blocked while that fencing was in progress.
+        """
         for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
             self._silent.remove(name)
             self._execution.abort(f"the fencing of {name} has ended", now)
 
     def _may_run_something(self, name: str) -> bool:
-        """Return whether the CIB shows a node as up, with an operation history, or with resources left running.
+        """Return whether the CIB indicates that a node may be running resources.
 
-        Even after a clean leave, the history can lack stops that the node performed without its controller.
+        This is the case if the node is recorded as up, has an operation history, or left resources running when it
+        stopped. The history can be outdated even after a clean shutdown, because resources that are stopped while the
+        controller is down are not recorded as stopped.
         """
         row = self._cib.node_row(name)
         is_up = row is None or row.in_ccm or row.online or row.expected_member
@@ -153,15 +163,19 @@ class NodeRegister:
             self._execution.fencings.known_down(name, "off", incarnation, now)
 
     def reset_by_tool(self, name: str, now: Milliseconds) -> None:
-        """Bar a healthy member from receiving resources, because an administrator has requested its fencing."""
+        """Prevent the DC from starting resources on a healthy member, because an administrator has requested its
+        fencing.
+        """
         if self._join.joined(name) and not self._gate.holds(name):
             self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
             self._execution.abort(f"fencing of {name} was requested", now)
 
     def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
-        """Bar a member from receiving resources while it is being fenced, and return the CIB updates that record this.
+        """Prevent the DC from starting resources on a member that is being fenced, and return the CIB updates that
+        record this.
 
-        `is_known` means that its resources are already recorded.
+        Set `is_known` if the CIB already has the state of the member's resources. Otherwise the member is treated as
+        not yet probed.
         """
         text = f"no resources will be started on {name} until its pending fencing has finished"
         self._outbox.note("notice", "join.held", text, node=name)
@@ -172,18 +186,21 @@ class NodeRegister:
 
     @property
     def unprobed(self) -> list[str]:
-        """The members that await fencing and have not been probed. No resource may start while there are any.
+        """The members that are waiting to be fenced and whose resources have not been probed.
 
-        The scheduler treats such a member as down if it is idle. Otherwise the scheduler restarts resources that run
-        elsewhere, and between the stop and the start a resource could be active only on the unprobed member.
+        While this list is not empty, the DC must not start any resource, because it could already be active on one of
+        these members. The scheduler does not prevent this by itself. If such a member reported no active resources, the
+        scheduler treats it as down. Otherwise it still restarts resources on other nodes, without knowing whether they
+        also run on the member.
         """
         return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
 
     def held_resources(self) -> set[Busy]:
-        """Return the resources on members that are being fenced, and on remote nodes connected through those members.
+        """Return the resources that the scheduler must skip because their node is being fenced.
 
-        They keep running, but cannot be moved until the fencing ends. Unless the scheduler omits them, it treats them
-        as unavailable and stops the resources that depend on them.
+        This includes the resources on remote nodes that are connected through such a node. All of them keep running,
+        but cannot be moved until the fencing ends. If they were not skipped, the scheduler would treat them as
+        unavailable and stop the resources that depend on them.
         """
         found: set[Busy] = set()
         nodes = list(self._gate.held)
@@ -221,9 +238,9 @@ class NodeRegister:
             self._outbox.write(Upkeep("record the highest node ID"), requests)
 
     def quorum(self, quorum: Quorum) -> None:
-        """Record a change of quorum.
+        """Record a change of quorum in the CIB.
 
-        Members that had to stay idle without quorum may run resources once it is gained.
+        When quorum is gained, allow resources on the members that were barred from running any until then.
         """
         requests = self._cib.dc(self._me, quorum.quorate)
         for name, row in self._cib.node_rows().items():
@@ -327,10 +344,11 @@ class NodeRegister:
         return self._cib.replace_transient(name, kept)
 
     def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:
-        """Return the promotion scores of the resources that a node left running and that its executor still tracks.
+        """Return the promotion scores to preserve when a node rejoins after it left resources running.
 
-        Other transient attributes end with the node's membership. Without its score, a promoted instance would be
-        demoted before its next monitor could set the score again.
+        A node normally loses all transient attributes when it leaves. The scores of the resources that its executor
+        still tracks are an exception. Without its score, a promoted instance would be demoted before its next monitor
+        could set the score again.
         """
         known = None if table is None else {state.resource for state in table.resources}
         return {
@@ -341,9 +359,11 @@ class NodeRegister:
         }
 
     def _is_new_incarnation(self, member: Member, row: NodeRow | None) -> bool:
-        """Return whether the node has restarted since its transient attributes were written, which makes them obsolete.
+        """Return whether a node has restarted since its transient attributes were written. If so, the attributes are
+        obsolete.
 
-        If the node came back before the CIB recorded it as down, its new generation number reveals the restart.
+        A restart can be so quick that the CIB never records the node as down. It is then detected by the node's
+        generation number, which changes on every start.
         """
         if row is None or not row.in_ccm:
             return True
@@ -360,9 +380,9 @@ class NodeRegister:
 
 
 def _without_shutdown(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    """Return a member's attributes without `shutdown`, which the join request reports separately.
+    """Return the attributes that a joining member reported, without the `shutdown` attribute.
 
-    A member whose previous join was interrupted reports attributes from before its restart. A stale `shutdown`
-    attribute would shut it down again as soon as it joined.
+    That attribute can be left over from before a restart, if the member's previous join was interrupted. It would shut
+    the member down again as soon as it joined. A real shutdown request has its own field in the join request.
     """
     return {name: value for name, value in attributes if name != SHUTDOWN}

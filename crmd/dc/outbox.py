@@ -55,7 +55,10 @@ class CleanedUp(msgspec.Struct, frozen=True, tag=True):
 
 
 class PrivateWritten(msgspec.Struct, frozen=True, tag=True):
-    """Identifies a CIB write that adds or removes private attributes. `origin` is set if a client requested it."""
+    """Identifies a CIB write that adds or removes private node attributes.
+
+    If a client requested the change, `origin` names the client's node.
+    """
 
     origin: str = ""
     number: int = 0
@@ -64,9 +67,9 @@ class PrivateWritten(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodesEntered(msgspec.Struct, frozen=True, tag=True):
-    """Identifies a CIB write that adds the voting nodes and `dc-version` to the configuration.
+    """Identifies the DC's CIB write that adds the cluster nodes and the `dc-version` property to the configuration.
 
-    It is applied before later writes, but the DC does not wait for it to reach the disks.
+    The DC continues without waiting for this write to be stored on disk. Later writes are still applied after it.
     """
 
 
@@ -93,7 +96,10 @@ class Write(msgspec.Struct, frozen=True, tag=True):
 
 
 class AskSchedule(msgspec.Struct, frozen=True, tag=True):
-    """Run the scheduler after all earlier writes, excluding the `busy` resources."""
+    """A request to run the scheduler once the DC's earlier CIB writes have been applied.
+
+    The scheduler must skip the resources in `busy`, which have unfinished actions.
+    """
 
     request: int
     busy: tuple[Busy, ...]
@@ -111,7 +117,10 @@ class FenceTarget(msgspec.Struct, frozen=True, tag=True):
 
 
 class FenceForTool(msgspec.Struct, frozen=True, tag=True):
-    """Fence a node for a client on node `origin` or, with `confirmed`, record a manual confirmation that it is down."""
+    """A request to fence a node on behalf of a command-line tool on the node `origin`.
+
+    If `confirmed` is set, no fence device is used, because the administrator has confirmed that the target is down.
+    """
 
     origin: str
     number: int
@@ -124,7 +133,7 @@ class FenceForTool(msgspec.Struct, frozen=True, tag=True):
 
 
 class Happened(msgspec.Struct, frozen=True, tag=True):
-    """Feed an input to the controller's state machine."""
+    """A request from the DC to pass an event to the controller's state machine."""
 
     input: FsaInput
 
@@ -159,6 +168,6 @@ class DcOutbox(Outbox[DcEffect]):
     def write(self, purpose: Purpose, requests: list[Request], *, force: bool = False) -> None:
         """Queue a CIB write.
 
-        A write without requests is queued too, so that the component waiting for it gets a result.
+        The write is queued even if `requests` is empty, so that the caller always receives a result.
         """
         self.put(Write(purpose, tuple(requests), force))

@@ -58,10 +58,12 @@ class PrivateChanges:
         return self._kept.sets
 
     def recorded(self) -> None:
-        """Decide after a join where private attributes are kept, and move them there.
+        """Move the private node attributes into or out of the CIB, as the current members require. This is called after
+        nodes have joined.
 
-        They are kept in the CIB while any member runs a release that cannot replicate them separately. A member without
-        a responding controller is ignored, because its tools cannot read attributes anyway.
+        Private attributes are normally replicated outside the CIB. Older releases cannot do that, so the attributes are
+        stored in the CIB while any member runs such a release. A member whose controller does not respond is ignored,
+        because its tools cannot read attributes anyway.
         """
         requests = [entry.request for entry in self._join.members if entry.request is not None]
         self._in_cib = any(PRIVATE_ATTRIBUTES not in request.knows for request in requests)
@@ -112,9 +114,10 @@ class PrivateChanges:
     # changes
 
     def submit(self, origin: str, number: int, request: UpdateAttribute) -> None:
-        """Queue an attribute change that a member forwarded.
+        """Queue a private attribute change that a member forwarded to the DC.
 
-        It waits for the first join after this DC's election, but not for later joins.
+        A newly elected DC holds the queue until the members have joined it. Nodes that join later do not delay the
+        queue.
         """
         self._waiting.append((origin, number, request))
         self._process_queue()
@@ -157,7 +160,10 @@ class PrivateChanges:
         self._outbox.write(purpose, requests)
 
     def written(self, purpose: PrivateWritten, reason: str) -> None:
-        """Finish a CIB write of private attributes and continue with the queue. `reason` is the error, if any."""
+        """Handle the result of a CIB write of private attributes, then process the next queued change.
+
+        If the write failed, `reason` is the error message.
+        """
         self._writes -= 1
         if not reason and self._in_cib:
             moved = [self._kept.put(node, {}, self._term) for node in self._kept.nodes]
@@ -170,10 +176,11 @@ class PrivateChanges:
         self._process_queue()
 
     def others_changed(self, changes: list[Change]) -> list[Change]:
-        """Filter the CIB changes that the DC did not make itself, dropping those to private attributes.
+        """Return `changes` without the changes to private node attributes, which must not abort a transition. `changes`
+        lists CIB changes that the DC did not make itself.
 
-        Members that run an older release do not mark their attributes as private. While such a member is present, any
-        attribute that cannot affect scheduling is treated as private, so that it does not abort the transition.
+        Older releases do not mark attributes as private. While any member runs such a release, every attribute that
+        cannot affect scheduling is treated as private.
         """
         public = [change for change in changes if not self._is_private(change)]
         if self._in_cib is False and len(public) < len(changes):

@@ -92,8 +92,9 @@ def is_inconclusive_probe(result: Finished) -> bool:
 def failure_value(result: Finished, offsets: FailureOffsets) -> str:
     """Return the fail count update for a failed operation, or an empty string if the failure is not counted.
 
-    Probes only discover state and are not counted. Neither are operations lost with their executor, which are followed
-    by a probe. A failed start or stop sets INFINITY unless `offsets` says otherwise (start-failure-is-fatal).
+    A failed probe is not counted, because it only discovers the resource's state. An operation that was lost because
+    the executor died is not counted either, and the resource is probed instead. A failed start or stop uses the value
+    in `offsets`, which is normally INFINITY (see `start-failure-is-fatal`).
     """
     operation = result.operation
     if result.exit_code == OcfExit.UNKNOWN:

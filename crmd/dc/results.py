@@ -45,10 +45,10 @@ class ResultHandler(Protocol):
         """Stop waiting for an operation whose result is now in the CIB."""
 
     def apply_result(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
-        """Apply a recorded result to its transition."""
+        """Complete or fail a transition's action, after its operation result has been written to the CIB."""
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
-        """Handle the loss of a joined remote node's link."""
+        """Handle a lost connection to a remote node, by failing the operations that were running on it."""
 
 
 class ResultIntake:
@@ -75,7 +75,10 @@ class ResultIntake:
         self._arrived.append((node, results))
 
     def drop(self, node: str) -> None:
-        """Discard a remote or bundle node's queued results. The node either reports them again or is down."""
+        """Discard the queued operation results of a remote or bundle node.
+
+        This is safe, because the node reports them again unless it is down.
+        """
         self._arrived = [each for each in self._arrived if each[0] != node]
 
     def process_batch(self, now: Milliseconds) -> None:
@@ -87,7 +90,10 @@ class ResultIntake:
             self._outbox.timer(ARRIVED_TIMER, now)
 
     def _process(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
-        """Write a node's new results and fail counts, and acknowledge duplicates."""
+        """Write a node's new operation results and fail counts to the CIB.
+
+        Results that were already recorded are only acknowledged to the node.
+        """
         fresh = self._fresh(node, results)
         if old := tuple(result for result in results if result not in fresh):
             self._acknowledge(node, old)
@@ -108,11 +114,13 @@ class ResultIntake:
         )
 
     def missed(self, node: str, results: tuple[Finished, ...], table: ResourceTable | None) -> None:
-        """Write the operation results of a joining member that no DC has recorded, and update the fail counts.
+        """Write a joining member's operation results that no DC has recorded yet, and update the fail counts.
 
-        Two kinds of result update only the fail count, not the history. A result older than the member's reported
-        resource state would overwrite a newer result. A resource in an unknown state must have no history, so that it
-        is probed.
+        In two cases, only the fail count is updated and no history entry is written:
+
+        - The result is older than the resource state that the member reported. Its entry would overwrite a newer one.
+
+        - The resource's state is unknown. Its history must stay empty so that the scheduler probes it.
         """
         newest, unknown = newest_calls(table), unknown_resources(table)
         fresh = self._fresh(node, results)
@@ -140,10 +148,11 @@ class ResultIntake:
     def _write(
         self, node: str, results: tuple[Finished, ...], past: tuple[Finished, ...], has_single: Callable[[str], bool]
     ) -> None:
-        """Write operation results to the CIB.
+        """Write operation results to the CIB. The results in `past` update only the fail counts, not the operation
+        history.
 
-        The results in `past` get no history entry. `has_single` returns whether a resource's history has a
-        non-recurring result, without which monitor results are not written (see `recordable_results`).
+        The result of a recurring monitor is written only if the resource's history also has a non-recurring operation,
+        such as a start or probe. The callback `has_single` checks this (see `recordable_results`).
         """
         requests = []
         past += tuple(result for result in results if result.outdated)

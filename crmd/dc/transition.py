@@ -41,7 +41,7 @@ class Fire(msgspec.Struct, frozen=True, tag=True):
 
 
 class Completed(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the transition has ended, with no action in flight or able to start."""
+    """Notifies the DC that a transition has ended: no action is running, and no further action can start."""
 
     transition: int
     aborted: str
@@ -149,7 +149,10 @@ class Transition:
 
     @property
     def busy(self) -> frozenset[Busy] | None:
-        """The resources with unfinished actions, or None if an unfinished action is not a resource operation."""
+        """The resources that have unfinished actions in this transition.
+
+        The value is None if any unfinished action, such as fencing, does not belong to a resource.
+        """
         found: set[Busy] = set()
         for action in self.unfinished:
             if action.kind != RSC_OP or action.resource is None:
@@ -169,7 +172,10 @@ class Transition:
 
     @property
     def in_vain(self) -> bool:
-        """Whether an action failed and none succeeded, ignoring pseudo-actions."""
+        """Whether the transition made no progress: at least one action failed and none succeeded.
+
+        Pseudo-actions are ignored.
+        """
         real = (identity for identity, action in self._actions.items() if action.kind != PSEUDO_EVENT)
         reached = {self._progress[identity] for identity in real}
         return Progress.FAILED in reached and Progress.CONFIRMED not in reached

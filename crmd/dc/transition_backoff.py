@@ -49,7 +49,7 @@ class Repetition:
         self.until = Milliseconds(0)
 
     def decided(self, actions: Iterable[Action]) -> None:
-        """Compare a new transition's actions with those of the previous transition."""
+        """Detect whether a newly computed transition repeats the previous one, by comparing their actions."""
         real = [action for action in actions if action.kind != PSEUDO_EVENT]
         wanted = frozenset(map(_name, real))
         if wanted and self._quiet and wanted == self._last:
@@ -61,7 +61,10 @@ class Repetition:
         self._why.clear()
 
     def begins(self, now: Milliseconds) -> None:
-        """Record the transition's start time, from which the backoff counts."""
+        """Record the transition's start time.
+
+        If the transition has to be repeated, the retry delay is measured from this time.
+        """
         self._began = now
 
     def failed(self, action: Action, why: str) -> None:
@@ -69,7 +72,10 @@ class Repetition:
         self._why[_name(action)] = why
 
     def on_transition_end(self, *, in_vain: bool) -> None:
-        """Set the backoff when a transition ends. `in_vain` means that an action failed and none succeeded."""
+        """Set the delay before a repeated transition may run, now that the current one has ended.
+
+        `in_vain` means that at least one action failed and none succeeded.
+        """
         beyond = self._times - (FREE_IN_VAIN if in_vain else FREE)
         longest = LONGEST_IN_VAIN_MS if in_vain else LONGEST_PAUSE_MS
         if self._quiet and beyond >= 0:
@@ -77,9 +83,10 @@ class Repetition:
 
     @property
     def reason(self) -> str:
-        """A description of the actions that successive transitions keep repeating, or an empty string.
+        """A message that describes the actions that the DC keeps repeating in successive transitions, or an empty
+        string.
 
-        Do not change its opening words, because tools from earlier releases match them.
+        Do not change the first words of the message. Tools from earlier releases recognise it by them.
         """
         if not self.until:
             return ""

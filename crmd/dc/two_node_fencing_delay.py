@@ -20,7 +20,11 @@ FENCING_DELAY_MS = 5000
 def fencing_delay_ms(
     quorum: Quorum, members: Collection[str], me: str, target: str, running_on: Callable[[str], int]
 ) -> int:
-    """Return how long to wait before fencing `target`. `running_on` returns a node's last known resource count."""
+    """Return how long to wait before fencing `target`, so that the nodes of a split two-node cluster do not fence each
+    other at once.
+
+    The node that runs fewer resources waits. `running_on` returns the number of resources last known to run on a node.
+    """
     if quorum.expected != 2 or quorum.basis != "two_node" or quorum.undisputed or target in members:
         return 0
     mine, its = running_on(me), running_on(target)

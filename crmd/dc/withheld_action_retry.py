@@ -30,9 +30,10 @@ class WithheldActions:
         self._is_partial = False
 
     def decided(self, planned: Graph, allowed: Graph, now: Milliseconds, *, partial: bool) -> None:
-        """After a scheduler run, set the retry timer if any planned actions were not allowed, or else cancel it.
+        """Record which of the scheduler's `planned` actions the DC withheld as unsafe, and set a timer to retry them.
 
-        `partial` means that the run excluded some resources.
+        `allowed` is the graph without those actions. The timer is also set if the scheduler skipped some resources
+        (`partial`). Otherwise, if nothing was withheld, it is cancelled.
         """
         was_withholding = self._actions or self._is_partial
         self._actions, self._is_partial = [], partial
@@ -46,9 +47,9 @@ class WithheldActions:
             self._outbox.cancel(WITHHELD_TIMER)
 
     def expired(self) -> None:
-        """Double the interval at which blocked actions are retried, because some stay blocked for hours.
+        """Double the retry interval for withheld actions when the retry timer (WITHHELD_TIMER) fires.
 
-        Call this when WITHHELD_TIMER fires.
+        The backoff avoids constant scheduler runs for actions that stay blocked for hours.
         """
         self._delay_ms = min(2 * self._delay_ms, MAX_DELAY_MS)
 

@@ -67,13 +67,14 @@ class OpenIncidents:
         return incident
 
     def touch(self, incident: Incident, at: int) -> None:
-        """Note that the incident lasted at least until this time."""
+        """Record that an incident was still in progress at the time `at`."""
         self._last_at[id(incident)] = max(at, self._last_at.get(id(incident), 0))
 
     def resolve(self, incident: Incident, cause: Cause | None) -> Incident:
-        """Record the cause that was found for an incident, and return the resulting incident.
+        """Record the cause of an incident, and return the incident.
 
-        The timeline and outages may be merged into another incident with that cause, which is then the one returned.
+        If another incident has the same cause, this incident's timeline and outages may be merged into it. The other
+        incident is then returned instead.
         """
         if cause is not None and incident.outages and incident.code == Code.PENDING:
             incident.outages[0].stop = cause.stop

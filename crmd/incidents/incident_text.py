@@ -28,7 +28,10 @@ _TEMPLATES: dict[str, str] = {
 
 
 def step_of(at: int, event: Occurrence) -> Step:
-    """Build an entry for an incident's timeline. It includes the display text, because earlier releases require it."""
+    """Build an entry for an incident's timeline.
+
+    The entry stores the event's display text as well as its code, because earlier releases read only the text.
+    """
     return Step(at, describe(event), event=event)
 
 

@@ -24,7 +24,11 @@ CLOCKS_APART_MS = 120_000
 
 
 class OperationEnded(Struct, frozen=True):
-    """An operation has ended, or a stop or demotion has been recorded as pending."""
+    """A resource operation result, as input for incident detection.
+
+    Despite the class name, it is also used for a stop or demote operation that is still running, once the CIB records
+    it as pending.
+    """
 
     at: int
     began: int
@@ -46,7 +50,7 @@ class OperationEnded(Struct, frozen=True):
 
     @property
     def failure(self) -> Occurrence:
-        """The description of the operation, if it failed."""
+        """An "operation failed" event for an incident's timeline. It is meaningful only if `has_failed` is true."""
         code = Code.OPERATION_FAILED
         return Occurrence(code, self.node, self.resource, self.task, self.rc, self.status, detail=self.exit_reason)
 
@@ -72,7 +76,10 @@ class NodeLost(Struct, frozen=True):
 
 
 class OutOfView(Struct, frozen=True):
-    """The local node dropped out of the membership, for example after a pause. No other node may have recorded this."""
+    """The local node dropped out of the cluster membership, for example because it stalled.
+
+    It records this itself, because it is possible that no other node did.
+    """
 
     at: int
     ran_at: int
@@ -112,7 +119,9 @@ class NodeJoined(Struct, frozen=True):
 
 
 class PeersRan(Struct, frozen=True):
-    """The controller of another member has been running since this time."""
+    """An input for incident detection, which states that another node's controller has been running since the time
+    `at`.
+    """
 
     at: int
 

@@ -20,7 +20,10 @@ AHEAD_MAX_S = 3600
 
 
 class DrillAnswer(Struct, frozen=True, omit_defaults=True):
-    """The summary of one simulated failure, with enough detail for the next drill to detect a regression."""
+    """The outcome of one failure that the nightly drill simulated.
+
+    The next night's drill compares its own outcome with this one to detect new risks.
+    """
 
     kind: str
     names: tuple[str, ...]

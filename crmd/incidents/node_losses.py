@@ -12,7 +12,10 @@ from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
 
 
 class NodeLosses:
-    """Tracks which nodes are absent or being fenced, and what a drill has requested."""
+    """Assigns node losses and fencing operations to incidents.
+
+    It tracks which nodes are absent, are being fenced, or are taken down on purpose by a live failure drill.
+    """
 
     def __init__(self, node: str, incidents: OpenIncidents) -> None:
         self._node = node
@@ -29,13 +32,19 @@ class NodeLosses:
         """The node that a drill resets, until it is back. A second loss is not planned."""
 
     def drill_changed(self, mark: DrillMark | None) -> None:
-        """Record the start of a drill, or its end if `mark` is None."""
+        """Record that a live failure drill has started or ended.
+
+        `mark` describes the running drill, and is None if the drill has ended.
+        """
         self._to_be_reset = mark.node if mark is not None and mark.kind == "reset" else ""
         if mark is not None:
             self._drills[mark.node] = Occurrence(Code.DRILL, mark.node, task=mark.kind, user=mark.user)
 
     def with_drill(self, cause: Cause) -> Cause:
-        """Return an incident's cause, attributed to the running live drill if the drill made the change."""
+        """Return the cause to record for an incident.
+
+        If a live failure drill made the change that `cause` describes, the result names the drill.
+        """
         drill = self._drills.get(cause.event.node)
         if not cause.by_drill or drill is None or (cause.event.code == Code.SHUTDOWN and drill.task != "stop"):
             return cause
@@ -54,7 +63,10 @@ class NodeLosses:
         self._fencing.setdefault(fact.node, fact)
 
     def lost(self, fact: NodeLost) -> Incident | None:
-        """Return the incident that a node's loss belongs to, or None if the node's fencing was already recorded."""
+        """Add a node's loss to an incident, and return that incident.
+
+        Return None if the loss is only the result of a fencing that is already recorded.
+        """
         node = fact.node
         if node in self.loss_expected:
             self.loss_expected.discard(node)

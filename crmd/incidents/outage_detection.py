@@ -47,7 +47,10 @@ class UnfinishedIncidents(Struct):
 
 
 class IncidentBuilder:
-    """Builds incidents and outages from observations. A service has at most one open outage."""
+    """Builds incident and outage records from cluster events and service states.
+
+    A service has at most one ongoing outage at a time.
+    """
 
     def __init__(self, node: str, kept: UnfinishedIncidents, alive_at: int) -> None:
         """Create the incident builder, resuming from the saved state `kept`.
@@ -104,7 +107,7 @@ class IncidentBuilder:
     def untraced(self) -> tuple[Interruption, ...]:
         """The service interruptions whose cause is not known yet.
 
-        No incident ends until their causes have been passed to `traced`.
+        The caller must find the causes and pass them to `traced`. Until then, all incidents stay open.
         """
         return tuple(each for each, _ in self._incidents.untraced)
 
@@ -173,7 +176,10 @@ class IncidentBuilder:
         return self._close_finished()
 
     def traced(self, causes: Sequence[Cause | None]) -> list[Incident]:
-        """Record the cause of each interruption in `untraced`, and return the incidents that ended."""
+        """Record the causes that were found for the service interruptions listed in `untraced`.
+
+        Return the incidents that have now ended.
+        """
         untraced, self._incidents.untraced = self._incidents.untraced, []
         for (_, incident), cause in zip(untraced, causes, strict=True):
             target = self._incidents.resolve(incident, self._losses.with_drill(cause) if cause is not None else None)
@@ -217,8 +223,9 @@ class IncidentBuilder:
                 self._operation(fact)
 
     def _is_aftermath(self, fact: NodeLost) -> bool:
-        """Return whether a guest node's loss is only the consequence of an earlier fault that this node did not
-        observe.
+        """Return whether a lost guest node was fenced because of an earlier fault that the local node did not observe.
+
+        Such a loss is not a new fault.
         """
         is_observed = fact.node in self._incidents.of_node or any(fact.node in each for each in self._places.values())
         return fact.is_guest and fact.was_fenced and not is_observed
@@ -296,8 +303,9 @@ class IncidentBuilder:
     def _failed(self, fact: OperationEnded, name: str, fault: Occurrence) -> Incident:
         """Add a resource failure to the related incident, and return that incident.
 
-        In order of preference, this is the incident of the service's current outage, of its last failure on the same
-        node, or of that node's loss. If there is none, a new incident is opened.
+        Use the incident of the service's current outage if there is one. Otherwise use the incident in which the
+        service last failed on the same node, or else the incident in which that node was lost. If none of these exists,
+        open a new incident.
         """
         node = fact.guest or fact.node
         place = name, "" if fault.code == Code.MULTIPLY_ACTIVE else node
@@ -314,7 +322,10 @@ class IncidentBuilder:
         return incident
 
     def _stopping(self, fact: OperationEnded, name: str) -> Incident:
-        """Return the incident for the stop of a healthy service."""
+        """Return the incident under which to record that a healthy service is being stopped.
+
+        If no related incident exists, open one whose cause is still unknown.
+        """
         interruption = Interruption(fact.resource, fact.node, fact.began - LATE_MS, fact.at)
         return self._incidents.of_failure.get((name, "")) or self._incidents.begin_untraced(interruption)
 
@@ -422,9 +433,10 @@ class IncidentBuilder:
             incident.services.append(name)
 
     def _open_unobserved_outage(self, name: str, part: ServicePart, since: int, at: int) -> None:
-        """Open an outage for a service, one of whose resources stopped without a recorded operation result.
+        """Record the start of a service outage when one of its resources is found stopped, although no operation result
+        reported it.
 
-        The resource stopped at some time between `since` and `at`.
+        The exact time is unknown and lies between `since` and `at`.
         """
         if name not in self._open_outages:
             since = self._suspect_since.get(name, since)

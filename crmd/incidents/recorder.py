@@ -25,7 +25,11 @@ SMALL = 100
 
 
 class IncidentRecorder:
-    """Collects observations until the scheduler process reports the service states, then updates the incidents."""
+    """Buffers cluster events for incident detection.
+
+    When the scheduler process reports the state of each service, the events and states are used to update the
+    incidents.
+    """
 
     def __init__(self, node: str, deadtime_ms: int) -> None:
         self._node = node
@@ -60,7 +64,10 @@ class IncidentRecorder:
         return is_due
 
     def state_query(self, at: int) -> Look | None:
-        """Return the query for the service states. Return None if there is no DC, because the CIB may be outdated."""
+        """Return a request that asks the scheduler process for the state of each service.
+
+        Return None if there is no DC, because the local CIB may then be outdated.
+        """
         self._has_open = True
         if self.state is None or not self.state.dc or self._document is None:
             return None

@@ -26,7 +26,11 @@ class Step(Struct, omit_defaults=True):
 
 
 class Outage(Struct, omit_defaults=True):
-    """One period of downtime of a service. Monitoring is periodic, so only bounds on its duration are known."""
+    """One period of downtime of a service.
+
+    Only its minimum and maximum duration are known, because the service can fail at any time between two monitor
+    operations.
+    """
 
     service: str
     well_at: int
@@ -51,7 +55,10 @@ class Outage(Struct, omit_defaults=True):
 
 
 class Incident(Struct, omit_defaults=True):
-    """A cause with the events and outages that followed from it. The first step is the cause."""
+    """A cluster incident: a triggering event, such as a node loss, with the events and service outages that followed.
+
+    The first timeline entry is the triggering event.
+    """
 
     seen_by: list[str]
     steps: list[Step]
@@ -79,7 +86,7 @@ class Incident(Struct, omit_defaults=True):
 
     @property
     def cause(self) -> str:
-        """The text of the first step, which describes the cause."""
+        """The description of the incident's cause, taken from the first entry of its timeline."""
         return self.steps[0].text
 
     @property
@@ -116,9 +123,9 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
 
 
 def _widened(outage: Outage, other: Incident) -> Outage:
-    """Extend a partially observed outage to the length that another node recorded for the same service.
+    """Return a service outage extended to cover the downtime that another node recorded for the same service.
 
-    The first observer may have missed that the service went down again.
+    A node that saw only part of an incident may have missed that the service went down a second time.
     """
     started = (each for each in other.outages if each.service == outage.service and each.rising_at < each.back_at)
     most = max((each.back_at - each.well_at for each in started if each.lost_with), default=0)
@@ -126,7 +133,10 @@ def _widened(outage: Outage, other: Incident) -> Outage:
 
 
 def _proven(one: Incident) -> set[str]:
-    """Return the services that were certainly down, because a quorate node observed it or their node was fenced."""
+    """Return the services that were certainly down during an incident.
+
+    An outage is certain if a node with quorum observed it, or if the node that ran the service was fenced.
+    """
     return {each.service for each in one.outages if each.down_at and each.back_at and (one.is_whole or each.lost_with)}
 
 
@@ -146,7 +156,10 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
 
 
 def _covers(one: Incident, outage: Outage, now: int) -> bool:
-    """Return whether the incident has an outage of the same service during the time when `outage` was certain."""
+    """Return whether the incident `one` already records `outage`.
+
+    This is so if it has an outage of the same service that overlaps the confirmed downtime in `outage`.
+    """
     return any(
         each.service == outage.service
         and max(each.well_at, outage.down_at) <= min(each.back_at or now, outage.back_at) + _MARGIN_MS

@@ -49,7 +49,9 @@ class IncidentFiles:
         self._directory = directory
 
     def unfinished(self) -> tuple[UnfinishedIncidents | None, int]:
-        """Return the state that the previous controller saved, and when it was last known to be running."""
+        """Return the open incidents that were saved before the controller restarted, and the time at which the
+        controller was last known to be running.
+        """
         path = self._directory / OPEN
         try:
             return from_json(path.read_bytes(), UnfinishedIncidents), int(path.stat().st_mtime * 1000)
@@ -104,7 +106,10 @@ class IncidentFiles:
         return []
 
     def _prune(self) -> None:
-        """Drop incidents that exceed the age or size limit. A timestamp on the first line records the cutoff."""
+        """Remove the oldest incidents from the incident file if they are too old or the file is too large.
+
+        The file's first line then holds the end time of the newest incident that was removed.
+        """
         path, oldest = self._directory / ENDED, int(time.time() * 1000) - AGE_MAX_MS
         with path.open("rb") as file:
             first = next(_read([file.readline() for _ in range(3)]), None)

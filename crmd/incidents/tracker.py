@@ -132,7 +132,10 @@ class IncidentTracker:
                 self._files.keep_starts(self._starts)
 
     def _alert_on_changes(self, services: Sequence[Service], state: str, *, is_dc: bool) -> None:
-        """Send alerts for changed service states if this node is DC. All nodes track them, to be ready to take over."""
+        """Send alerts for services whose state has changed, if this node is the DC.
+
+        Other nodes only remember the states, so that they can detect changes if they become the DC.
+        """
         before, self._reported = self._reported, {each.name: (each.state, each.is_served) for each in services}
         if before is not None and is_dc:
             changed = [each for each in services if before.get(each.name, ("runs", True)) != self._reported[each.name]]
@@ -141,7 +144,8 @@ class IncidentTracker:
     async def _keep(self, ended: list[bytes], chronicle: IncidentBuilder | None) -> None:
         """Save the ended and open incidents to disk.
 
-        Do nothing if `chronicle` is None, which it is until the service states are first known.
+        Nothing is saved while `chronicle` is None, which means that the service states have not been received since
+        startup.
         """
         if chronicle is None:
             return

@@ -53,5 +53,8 @@ class AcceptedDc:
 
     @property
     def newest(self) -> Term:
-        """The latest DC term that this node has ever accepted, even if it no longer follows that DC."""
+        """The term (membership, election round and node) of the most recent DC that this node accepted.
+
+        It is kept even after this node stops following that DC.
+        """
         return self._newest

@@ -63,9 +63,10 @@ class LetGo(msgspec.Struct, frozen=True, tag=True):
 
 
 class Follower:
-    """Joins the elected DC and carries out its action requests on this node.
+    """Joins the elected DC and carries out the DC's action requests on this node.
 
-    A request runs only if the join is complete and the request comes from exactly the DC term that this node joined.
+    Requests are accepted only after the join is complete. They must come from the DC that this node joined, and belong
+    to the same election.
     """
 
     def __init__(
@@ -122,7 +123,9 @@ class Follower:
 
     @property
     def term(self) -> Term:
-        """The accepted DC's term, or `NO_TERM`."""
+        """The term (membership, election round and node) of the DC that this node has accepted, or `NO_TERM` if there
+        is none.
+        """
         return self._accepted_dc.term
 
     @property
@@ -152,8 +155,9 @@ class Follower:
         return verdict
 
     def refuse(self, sender: str, term: Term, what: str) -> None:
-        """Reject a message from an outdated DC, and tell that DC about the newer DC term that this node has
-        accepted.
+        """Reject a message from an outdated DC.
+
+        The reply identifies the more recently elected DC that this node has accepted.
         """
         newest = self._accepted_dc.newest
         self._outbox.note(
@@ -239,9 +243,9 @@ class Follower:
         )
 
     def _is_held(self) -> bool:
-        """Return whether the last DC barred this node from running resources because it was about to be fenced.
+        """Return whether the last DC barred this node from running resources because the node was about to be fenced.
 
-        Such a node does not count as having been part of that DC's quorate partition.
+        If so, the node must not claim in its next join request that it comes from a quorate partition.
         """
         row = self._cib.node_row(self._me)
         return row is not None and row.held
@@ -252,8 +256,8 @@ class Follower:
     def acknowledged(self, term: Term, private: tuple[PrivateSet, ...] | None = None) -> bool:
         """Handle the DC's join acknowledgement, and return whether to start replicating the CIB from that DC.
 
-        The acknowledgement is ignored if this node has yet to answer a newer join offer from the same DC. The DC
-        acknowledges again after that answer, and only the last confirmation is valid.
+        The acknowledgement is ignored if the same DC has since sent a new join offer that this node has not answered
+        yet. The DC will send another acknowledgement for the new join.
         """
         if term != self.term or self._pending is not None:
             return False
@@ -263,17 +267,20 @@ class Follower:
         return True
 
     def private_changed(self, message: PrivateChanged) -> None:
-        """Apply an update of private attributes from a DC.
+        """Apply an update of private node attributes that a DC has sent.
 
-        The update is accepted even while this node has no DC, and is then passed on to the next DC.
+        The update is accepted if it comes from this node's DC, or if this node currently has no DC. In the second case,
+        this node reports the new values when it joins the next DC.
         """
         if self.term in (message.term, NO_TERM):
             self.private.merge(message.sets)
 
     def in_step(self, view: int, round_: int) -> bool:
-        """Handle the local CIB becoming synchronised with a DC's, and return whether that completes this node's join.
+        """Handle the notification that the local CIB is in sync with a DC's CIB, and return whether this node's join is
+        now complete.
 
-        It does if the membership view and election round are those of the DC that acknowledged the join.
+        `view` and `round_` are the membership number and election round of that DC. They must match those of the DC
+        that acknowledged the join.
         """
         if not self._acknowledged or (view, round_) != (self.term.view, self.term.round):
             return False
@@ -294,7 +301,7 @@ class Follower:
         self.quorum_changed(quorate=quorate)
 
     def quorum_changed(self, *, quorate: bool) -> None:
-        """Remember that this node has been part of a quorate partition, if it is currently joined."""
+        """Record that this node has been part of a quorate partition, if it now has quorum and has joined a DC."""
         self.met_quorum = self.met_quorum or (quorate and self.serving)
 
     def report_fencer_status(self, known: FencingHere) -> None:
@@ -312,16 +319,17 @@ class Follower:
             self._outbox.timer(SILENCE_TIMER, now + _SILENT_BEATS * self._beat_ms)
 
     def record_activity(self, sender: str, now: Milliseconds) -> None:
-        """Treat any message from the DC as proof of liveness, because its status may be queued behind other
-        messages.
+        """Record that the DC is alive, if `sender` is the DC.
+
+        Every message counts, because the DC's periodic status message can be delayed behind other messages.
         """
         if sender == self.term.dc:
             self._dc_heard_at = now
 
     def is_dc_silent(self, now: Milliseconds) -> bool:
-        """Return whether the DC has sent no message recently, after `SILENCE_TIMER` expired.
+        """Return True if the DC has sent no message for too long.
 
-        Otherwise restart the timer.
+        Call this when `SILENCE_TIMER` expires. If a message did arrive, restart the timer and return False.
         """
         if now >= self._dc_heard_at + _SILENT_BEATS * self._beat_ms // 2:
             return True
@@ -339,7 +347,10 @@ class Follower:
         return True
 
     def _compare_clocks(self, ahead_s: int) -> None:
-        """Warn about clock skew against the DC, which computes the age of a failure from this node's timestamp."""
+        """Log a warning if this node's clock differs too much from the DC's.
+
+        The DC would then miscalculate the age of resource failures that this node has timestamped.
+        """
         apart = abs(ahead_s) > CLOCKS_APART_S
         # A single message may simply have been delayed.
         self._seen_otherwise = self._seen_otherwise + 1 if apart != self._clocks_apart else 0

@@ -48,27 +48,30 @@ class Candidacy(msgspec.Struct, frozen=True):
 
 
 class RoundBegan(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a new election round has begun, which ends the term of any earlier DC."""
+    """Notifies the controller that a new DC election round has begun. The previous DC loses its role."""
 
     round: int
     reason: str
 
 
 class WonElection(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node won the election."""
+    """Notifies the controller that this node has won the DC election."""
 
     round: int
 
 
 class LostElection(msgspec.Struct, frozen=True, tag=True):
-    """Effect: another node won the election."""
+    """Notifies the controller that another node has won the DC election."""
 
     round: int
     winner: str
 
 
 class VotedLate(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a member voted after the round had ended, so its controller may be new and need a join offer."""
+    """Notifies the controller that a member voted after the DC election had ended.
+
+    That member's controller may have just started, in which case it needs a join offer.
+    """
 
     node: str
     incarnation: int
@@ -184,8 +187,9 @@ class Election:
         self._decide(count)
 
     def received(self, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """Handle an election message: a vote, or the vote-counting member's request for votes or announcement of the
-        winner.
+        """Handle a DC election message from another member.
+
+        The message is a vote, a request for this node's vote, or the announcement of the winner.
         """
         if vote.view != self._view or sender not in self._members:
             return
@@ -247,7 +251,10 @@ class Election:
         return count
 
     def _try_next_collector(self, count: _Round, now: Milliseconds) -> None:
-        """Send this node's vote to the next member in line to count the votes, or to all members if none is left."""
+        """Send this node's DC election vote to another member for counting, because the previous one did not answer.
+
+        If there is no other member to try, broadcast the vote.
+        """
         if count.collector and count.collector not in count.votes:
             count.passed_over.add(count.collector)
             count.overdue = (count.collector,)
@@ -267,8 +274,9 @@ class Election:
         return replace(count.votes[self._me], collector=count.collector, awaited=awaited)
 
     def _answer(self, count: _Round, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """Reply with this node's vote to a member that is counting votes, even if this node chose another member to
-        count.
+        """Send this node's DC election vote to a member that is counting the votes and has asked for it.
+
+        The vote is sent even if this node expected a different member to do the counting.
         """
         follows = count.collector not in (ALL, self._me)
         if follows and vote.collector == self._me:
@@ -294,18 +302,18 @@ class Election:
         return [name for name in self._running() if name not in count.votes]
 
     def _decide(self, count: _Round) -> None:
-        """Elect a winner if all votes have arrived.
+        """Elect the DC if all expected votes have arrived.
 
-        Members that already timed out when asked to count the votes are not waited for.
+        No vote is expected from a member that was asked to count the votes earlier and did not respond.
         """
         if count.passed_over.issuperset(self._missing(count)):
             self._elect(count)
 
     def _may_do_without(self, count: _Round, silent: list[str], now: Milliseconds) -> bool:
-        """Return whether the election may end without the missing votes.
+        """Return whether the DC election may end although the members in `silent` have not voted.
 
-        The wait continues while votes still arrive. A minority waits longer, because it could elect one of several
-        rival DCs.
+        It may end once at least half of the members have voted and no new vote has arrived for a while. Otherwise it
+        ends only after a longer timeout, because several minorities could each elect their own DC.
         """
         if now >= count.began + self._vote_bound_ms + len(self._members) * self._vote_bound_ms // 4:
             return True

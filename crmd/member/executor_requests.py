@@ -47,7 +47,7 @@ class _Entry:
 
 
 class ExecutorRequests:
-    """The pending requests to lrmd. Each is closed by exactly one reply or by lrmd's death."""
+    """Tracks the controller's pending requests to lrmd. A request stays pending until lrmd replies or exits."""
 
     def __init__(self, outbox: Outbox[Never], first_request: int = 0) -> None:
         self._outbox = outbox
@@ -66,14 +66,14 @@ class ExecutorRequests:
         return self._last
 
     def greeted(self) -> None:
-        """Record that `Hello` was sent to lrmd.
+        """Record that the controller has asked lrmd for its resource state with a `Hello` message.
 
-        The resource state in lrmd's reply reflects all requests sent before it.
+        The reply will cover only the requests that were sent before this point.
         """
         self._greetings.append(self._last)
 
     def executor_gone(self) -> None:
-        """Stop expecting replies to `Hello` from an lrmd that has died."""
+        """Discard the unanswered resource state queries (`Hello` messages), because lrmd has died."""
         self._greetings.clear()
 
     def execute(self, order: Order) -> None:
@@ -134,7 +134,10 @@ class ExecutorRequests:
         return next((number for number, entry in self._open.items() if entry.operation and key and entry.key == key), 0)
 
     def refused(self, answer: Refused) -> str:
-        """Handle a request that lrmd rejected. Return the resource name if this node made the request itself."""
+        """Handle a request that lrmd rejected.
+
+        Return the resource name if the request came from this node rather than from the DC.
+        """
         entry = self._open.pop(answer.request, None)
         if entry is None:
             return ""
@@ -150,11 +153,11 @@ class ExecutorRequests:
             self._answer(entry.key, "failed" if answer.error else "done", answer.error)
 
     def table(self, table: ResourceTable) -> None:
-        """Compare the pending requests with the state that lrmd reported, and fail the requests that lrmd never
-        received.
+        """Fail the pending requests that lrmd never received, as shown by their absence from `table`, its report of the
+        resource state.
 
-        A restarted lrmd reports the operations that its predecessor began, either as results or as in flight. Requests
-        sent after the matching `Hello` may still be in transit and are kept.
+        This also works after lrmd has restarted, because the report includes the operations that the old process began.
+        Requests that were sent after the report was requested are kept, since they may still be in transit.
         """
         asked_at = self._greetings.popleft() if self._greetings else self._last
         running = [operation for state in table.resources for operation in state.in_flight]

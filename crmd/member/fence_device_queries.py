@@ -67,13 +67,18 @@ class DeviceQueries:
         return False
 
     def yield_to_fencing(self, resets: tuple[str, ...]) -> None:
-        """Cancel the queries that occupy a device while the nodes in `resets` are being fenced."""
+        """Cancel the client queries that are using a fence device, so that the device is free to fence the nodes in
+        `resets`.
+        """
         self._resets = resets
         for entry in list(self._open):
             self._run(entry, [])
 
     def executor_gone(self) -> None:
-        """Fail all fence device queries, because lrmd has died and their agents with it."""
+        """Fail all running fence device queries because lrmd has died.
+
+        The fence agents that lrmd was running for them have died too.
+        """
         for entry in list(self._open):
             self._fail(
                 entry, exit_codes.TRY_AGAIN, f"lrmd on {self._me} exited during the fence device query. Try again."

@@ -98,7 +98,7 @@ class FencingChecks:
         self._connected = True
 
     def executor_gone(self) -> None:
-        """Fail the running test, because its agents died with lrmd."""
+        """Fail the running fence device test, because lrmd died while it was running the test's fence agents."""
         self._connected = False
         self._agents.lost()
         if self._waiting:

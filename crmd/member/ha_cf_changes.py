@@ -13,9 +13,9 @@ from heartbeat.file_changes import FilesTaken
 
 
 class LocalFiles:
-    """Tracks this node's pending changes to ha.cf and authkeys.
+    """Tracks the changes to ha.cf and authkeys that the DC has asked this node to make.
 
-    Each result is sent only if the DC that requested the change is still in the same term.
+    Each result is sent back to the DC, unless a new DC election has taken place since the request.
     """
 
     def __init__(self, outbox: Outbox[Never]) -> None:
@@ -31,9 +31,11 @@ class LocalFiles:
         self._outbox.put(ToHeartbeat(replace(order.take, number=self._last)))
 
     def on_result(self, answer: FilesTaken, term: Term, disk_failure: str = "") -> None:
-        """Send the result of a change to ha.cf or authkeys to the DC, if it was requested in the current DC `term`.
+        """Send the result of a change to ha.cf or authkeys to the DC, unless a new DC election has taken place since
+        the request.
 
-        `disk_failure` is the last error in writing the CIB, which is more informative than the free space check.
+        The result includes this node's disk status, which is normally based on free space. If writing the CIB has
+        failed, pass the error as `disk_failure`, and it is reported instead.
         """
         if answer.now is not None and disk_failure:
             answer = replace(answer, now=replace(answer.now, disk=disk_failure))

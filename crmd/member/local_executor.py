@@ -35,7 +35,10 @@ class TableHere(msgspec.Struct, frozen=True, tag=True):
 
 
 class RanHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a one-off agent call, which is not recorded in any history, has finished."""
+    """Notifies the controller that a one-off agent call has finished.
+
+    Such calls are not recorded in the operation history.
+    """
 
     answer: Ran
 
@@ -44,7 +47,10 @@ NodeEffect = TableHere | RanHere | EverythingStopped
 
 
 class LocalExecutor:
-    """Tracks this node's operations in flight, unrecorded results and active resources."""
+    """The controller's interface to the local lrmd.
+
+    It tracks the running operations, the active resources, and the results that the DC has not yet written to the CIB.
+    """
 
     def __init__(self, outbox: Outbox[NodeEffect], node: str, resend_ms: int) -> None:
         self._outbox = outbox
@@ -65,20 +71,21 @@ class LocalExecutor:
     # the executor
 
     def executor_connected(self) -> None:
-        """Request the resource table from a newly connected lrmd."""
+        """Ask lrmd for the state of all its resources, after the connection to lrmd has been established."""
         self.connected = True
         self.greet()
 
     def greet(self) -> None:
-        """Request lrmd's resource table, if lrmd is connected."""
+        """Ask lrmd for the state of all its resources. Do nothing if lrmd is not connected."""
         if self.connected:
             self.open_orders.greeted()
             self._outbox.put(ToExecutor(Hello(self._node, self.generation)))
 
     def executor_gone(self, *, leaving: bool) -> None:
-        """Handle lrmd's exit, which is expected if `leaving`.
+        """Handle the exit of lrmd.
 
-        Its successor reports the operations that were in flight.
+        `leaving` means that this node is shutting down, so the exit is expected. Once lrmd has restarted, it reports
+        the operations that were in progress.
         """
         self.connected = False
         self.replaced = True

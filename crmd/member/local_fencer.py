@@ -64,7 +64,7 @@ class FencingOrigin(msgspec.Struct, frozen=True):
 
 
 class FencingOver(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a fencing request has succeeded or failed."""
+    """Notifies the controller that a fencing request has succeeded or failed."""
 
     asked: FencingOrigin
     done: FencingDone
@@ -144,10 +144,11 @@ class LocalFencer:
         self._update_self_fencing(now)
 
     def _update_self_fencing(self, now: Milliseconds) -> None:
-        """Tell the fencer which nodes can be relied on to reset themselves with a watchdog.
+        """Pass to the fencer the nodes that can be relied on to reset themselves with a watchdog.
 
-        Nodes that shut down and left resources running are excluded, because their watchdogs are disarmed. They record
-        that in the CIB before they stop, so it is known even if their leave announcement was lost.
+        A node that shut down and left its resources running is excluded, because its watchdog is disarmed. Such nodes
+        are identified from a record that they write to the CIB before they stop. This works even if their shutdown
+        message was lost.
         """
         marked = [mark.node for mark in self._cib.left_running()] if self._own_resets else []
         self._dispatch(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
@@ -158,8 +159,9 @@ class LocalFencer:
         return self._fencer.resets
 
     def known(self, incarnations: dict[str, int]) -> FencingHere:
-        """Return the local fencer's status for the DC: the nodes being fenced, and those fenced since they last
-        started.
+        """Return the local fencer's status, to be sent to the DC.
+
+        It lists the nodes that are being fenced, and the nodes that were fenced and have not rejoined since.
         """
         ended = (
             (name, incarnation)

@@ -27,8 +27,10 @@ LOCAL_STOP_KEY = "0:0:0:stopped-by-its-own-node"
 
 
 def local_stamp(node: str) -> OrderStamp:
-    """Return the stand-in for a DC term that marks an lrmd request as made by this node itself. lrmd accepts such
-    requests only for stops, but does so even when the node is not a cluster member.
+    """Return the identifier that marks an lrmd request as coming from this node itself.
+
+    A request normally identifies the DC that issued it. With this identifier, lrmd accepts only stop operations, but
+    accepts them even when the node is not a cluster member.
     """
     return OrderStamp(view=0, round=0, dc=node, transition=0)
 
@@ -54,7 +56,7 @@ class ActiveResources:
         """The resources that have run in each container."""
 
     def table(self, table: ResourceTable) -> None:
-        """Rebuild the active resources from lrmd's resource table."""
+        """Rebuild the list of active resources from the resource states that lrmd has reported."""
         self._promoted = set()
         for state in table.resources:
             for result in sorted(state.history, key=lambda done: done.call_id):
@@ -186,8 +188,8 @@ class LocalStop:
     def begin(self, reason: str, leave: frozenset[str] | None = None) -> None:
         """Start stopping all local resources, unless that is already in progress.
 
-        `leave` names resources to leave running. Pass it only if the other nodes will learn which resources remain,
-        because a failed stop then does not reset the node.
+        `leave` names resources to leave running. Passing it also disables the node reset that normally follows a failed
+        stop. It is therefore safe only if the other nodes will be informed which resources are still running.
         """
         if self._active:
             return
@@ -225,7 +227,10 @@ class LocalStop:
         self._outbox.put(EverythingStopped(failed, may_go_on))
 
     def finished(self, result: Finished) -> None:
-        """Continue after a stop has finished. `ActiveResources` must already have processed the result."""
+        """Stop the next local resource after the previous stop has finished.
+
+        Pass the result to `ActiveResources.finished` first, so that the list of active resources is up to date.
+        """
         operation = result.operation
         if self._active and operation.resource == self._current and operation.action == "stop":
             self._finish_current(failed=self._current in self._resources.names())

@@ -63,7 +63,11 @@ class KnownMembership:
         self.stop_failed = message.stop_failed
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
-        """Store a new quorum state, and update the stop-grace and watchdog times that depend on it."""
+        """Store a new quorum state.
+
+        Also update two times that depend on quorum: the end of the `stop-grace` period in which lost nodes stop their
+        resources, and the start of the wait for their watchdogs to reset them.
+        """
         self.quorum = quorum
         if quorum.quorate:
             self.hold_until = max(self.hold_until, self._stops_until)
@@ -73,7 +77,10 @@ class KnownMembership:
             self._together_since = now
 
     def excluded_since(self, name: str) -> Milliseconds | None:
-        """Return the time since which a stable majority has excluded the node, or None."""
+        """Return the time since which a node has continuously been outside this majority partition, or None.
+
+        Watchdog fencing measures its timeout from this time.
+        """
         if self._together_since is None or self.view is None or name in self.view.names:
             return None
         return max(self._together_since, self._without.get(name, self._together_since))
@@ -81,8 +88,8 @@ class KnownMembership:
     def _update_exclusion_times(self, message: ViewInstalled, now: Milliseconds) -> None:
         """Update the time since which each absent node has been outside this partition.
 
-        The times restart when a member joins, because that member may just have been in a partition with the absent
-        nodes.
+        All times are reset when a member joins, because the new member may have been in contact with the absent nodes
+        until now.
         """
         before = () if self.view is None else self.view.members
         newcomer = any(one not in before or one.name in message.lost for one in message.view.members)
@@ -97,10 +104,11 @@ class KnownMembership:
     def installed(
         self, message: ViewInstalled, now: Milliseconds, *, fencing: bool, voters: tuple[str, ...] = ()
     ) -> None:
-        """Store a new membership.
+        """Store a new cluster membership.
 
-        Without fencing, lost nodes are given the `stop-grace` period to stop their resources. If this node had no
-        quorum, all missing `voters` get that period too, because they may have had quorum until now.
+        If fencing is disabled, lost nodes are given the `stop-grace` period to stop their resources. If this node had
+        no quorum before, the period also applies to every absent node in `voters`. Those nodes may have had quorum, and
+        run resources, until now.
         """
         unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
@@ -130,7 +138,9 @@ class KnownMembership:
 
 
 def _others_self_fence(quorum: Quorum) -> bool:
-    """Return whether every node outside this partition stops feeding its watchdog."""
+    """Return whether this partition's quorum guarantees that all nodes outside it have lost quorum, and so will let
+    their watchdogs reset them.
+    """
     is_chosen_half = quorum.by_device and 2 * quorum.votes == quorum.expected
     return quorum.quorate and (quorum.basis == "majority" or is_chosen_half) and quorum.expected > 2
 

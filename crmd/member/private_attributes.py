@@ -25,7 +25,7 @@ DELETED_MAX, DELETED_NAME_MAX = 4096, 256
 class PrivateAttributes:
     """The private attributes of all nodes, which are replicated in memory instead of through the CIB.
 
-    A node's attributes are valid only until it joins, leaves or restarts.
+    A node's attributes are discarded whenever it joins, leaves or restarts.
     """
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class PrivateAttributes:
     def sets(self) -> tuple[PrivateSet, ...]:
         """The private attributes of each node.
 
-        Empty attribute sets are included, because they must replace older copies on other nodes.
+        A node whose attributes were all deleted has an empty entry, so that the deletion is replicated too.
         """
         return tuple(self._sets.values())
 
@@ -52,8 +52,9 @@ class PrivateAttributes:
         return tuple(self._deleted)
 
     def note_deleted(self, node: str, name: str) -> None:
-        """Remember a deleted private or transient attribute, because agents distinguish it from one that
-        never existed.
+        """Remember that a private or transient node attribute was deleted.
+
+        Resource agents expect a different query result for a deleted attribute than for one that never existed.
         """
         if len(name) > DELETED_NAME_MAX:
             return
@@ -86,7 +87,10 @@ class PrivateAttributes:
         self._sets = {node: each for node, each in self._sets.items() if each.life == self._generations.get(node)}
 
     def merge(self, sets: Iterable[PrivateSet]) -> tuple[PrivateSet, ...]:
-        """Store and return the attribute sets that are newer than the local copies."""
+        """Merge private attributes received from another node.
+
+        `sets` has one versioned entry per node. Store and return the entries that are newer than the local ones.
+        """
         newer = []
         for each in sets:
             known = self._sets.get(each.node)
@@ -96,7 +100,7 @@ class PrivateAttributes:
         return tuple(newer)
 
     def put(self, node: str, values: Mapping[str, str], term: Term, *counted: tuple[str, int]) -> PrivateSet:
-        """Store and return the next version of a node's attributes."""
+        """Replace a node's private attributes with `values`, and return them with an incremented version number."""
         known = self._sets.get(node) or PrivateSet(node, self._generations.get(node), (0, 0, 0))
         view, round_ = max(known.version[:2], (term.view, term.round))
         version = (view, round_, known.version[2] + 1)

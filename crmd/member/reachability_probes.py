@@ -25,9 +25,10 @@ class _Ping:
 
 
 class Pings:
-    """This member's pings of remote nodes.
+    """Tests, at the DC's request, whether this member can reach remote nodes.
 
-    Each is repeated until the node answers or time runs out. Only success is reported.
+    Each ping is repeated until the remote node answers or the deadline passes. Only successful pings are reported to
+    the DC.
     """
 
     def __init__(self, outbox: Outbox[Never], numbers: Iterator[int]) -> None:

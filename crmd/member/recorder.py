@@ -23,9 +23,9 @@ RESEND_TIMER = Timer(TimerOwner.RECORDER, "resend")
 
 
 class Recorder:
-    """The operation results that the DC has not acknowledged, oldest first.
+    """Holds this node's operation results, oldest first, until the DC confirms that it has recorded them.
 
-    A recurring operation reports every change under the same call ID, so a result's key includes more than that ID.
+    The call ID alone does not identify a result, because all results of a recurring operation share one call ID.
     """
 
     def __init__(self, outbox: Outbox[Never], resend_ms: int) -> None:

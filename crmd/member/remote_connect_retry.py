@@ -63,7 +63,9 @@ class Dialer:
         self._pause_ms = min(2 * self._pause_ms, LONGEST_PAUSE_MS)
 
     def reset(self, now: Milliseconds) -> None:
-        """Close a lost link and reset the backoff, so that the next attempt is due immediately."""
+        """Close a broken connection to the remote node, and reset the retry delay so that reconnection starts
+        immediately.
+        """
         self.close()
         self.trouble, self.due, self._pause_ms = "", now, FIRST_PAUSE_MS
 

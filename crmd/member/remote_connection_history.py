@@ -19,9 +19,10 @@ _TRAITS = AgentTraits(restart_parameters=("addr", "port", "server"))
 
 
 class ConnectionHistories:
-    """Keeps the operation history of this member's remote connection resources.
+    """Keeps the operation history of the remote node connection resources on this member.
 
-    It creates their results, and keeps the latest of each kind to report when this node next joins a DC.
+    The controller runs these resources itself, so this class creates their operation results. It keeps the latest
+    result of each kind, which this node reports when it next joins a DC.
     """
 
     def __init__(self, cib: CibView, recorder: Recorder) -> None:
@@ -43,7 +44,10 @@ class ConnectionHistories:
         reason: str = "",
         took_ms: int = 0,
     ) -> None:
-        """Record an operation's result. The code UNKNOWN erases the history, so that the connection is probed."""
+        """Record the result of an operation on a remote node's connection resource.
+
+        If `code` is UNKNOWN, erase the resource's history instead, so that the scheduler probes it again.
+        """
         self._call += 1
         wall = self._cib.wall
         status = OperationStatus.ERROR if code in (OcfExit.GENERIC, OcfExit.UNKNOWN) else OperationStatus.DONE
@@ -63,7 +67,7 @@ class ConnectionHistories:
         self._recorder.keep(result, now)
 
     def monitor(self, resource: str) -> Operation | None:
-        """Return the recurring monitor that expects the connection to be running, if any."""
+        """Return the recurring monitor operation that last found a remote connection resource running, or None."""
         results = (each for (_, interval, good), each in self._kept.get(resource, {}).items() if interval and good)
         return next((each.operation for each in results if each.succeeded), None)
 
@@ -77,7 +81,9 @@ class ConnectionHistories:
         self._kept.pop(resource, None)
 
     def states(self) -> tuple[ResourceState, ...]:
-        """Return the state of all connections in the format of the executor's resource table."""
+        """Return the state of all remote connection resources, in the format in which lrmd reports ordinary
+        resources.
+        """
         return tuple(
             ResourceState(name, CONNECTION, tuple(kept.values()), (), (), unknown=False)
             for name, kept in self._kept.items()

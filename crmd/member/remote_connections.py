@@ -103,7 +103,8 @@ class _Connection:
 class Connections:
     """Runs the connection resources for remote nodes on this member.
 
-    Each is always either connected or trying to connect, except that a bundle's needs no network connection.
+    While such a resource is active, this member is either connected to the remote node or trying to connect. Bundle
+    nodes are an exception, because they need no network connection.
     """
 
     def __init__(
@@ -201,10 +202,11 @@ class Connections:
         self.histories.ended(operation, OcfExit.OK if stands or action != "monitor" else OcfExit.NOT_RUNNING, now)
 
     def _is_hosted(self, probe: Operation) -> bool:
-        """Return whether a bundle node runs on this member, according to the CIB or a probe of its container.
+        """Return whether a bundle node's container runs on this member, according to the CIB or to the container's last
+        probe.
 
-        If so, its connection resource is reported as running, since it needs no network connection. If it were reported
-        as stopped, nothing would start it again in maintenance mode.
+        If it does, the probe of the bundle's connection resource must report "running", since bundles need no real
+        network connection. A connection reported as stopped would stay stopped in maintenance mode.
         """
         state, container = state_of(self._cib, probe.resource), probe.meta["CRM_meta_container"]
         if state.in_ccm and state.host:
@@ -217,8 +219,8 @@ class Connections:
     def _connect(self, operation: Operation, now: Milliseconds) -> None:
         """Start connecting to a remote node.
 
-        A node that may be booting gets the operation's full timeout. A node that was just up gets the shorter link
-        timeout.
+        If the node may still be booting, keep trying for the operation's full timeout. If it was reachable a moment
+        ago, use the shorter connection timeout.
         """
         name = operation.resource
         if name in self._held:
@@ -248,8 +250,8 @@ class Connections:
     def relay(self, order: ToRemote) -> None:
         """Relay a message from the DC to a remote node.
 
-        If the link is down, the message is dropped. The DC has already been told (with `Sought`) that messages may be
-        lost.
+        If the connection is down, the message is dropped silently. The DC expects this, because it was notified when
+        the connection was lost.
         """
         connection = self._held.get(order.node)
         if connection is not None and connection.search is None:
@@ -293,10 +295,10 @@ class Connections:
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
 
     def _extend_other_deadlines(self, now: Milliseconds) -> None:
-        """Give the other pending connections to remote nodes more time, after one has succeeded.
+        """Extend the timeouts of this member's other connection attempts, after one remote node has been connected.
 
-        When many connections start at once, the later ones are only waiting for their turn. Timing out would make other
-        members probe those nodes, which adds load, and healthy nodes could be fenced only because this member is busy.
+        When many connections start at once, some are slow only because this member is busy. If they timed out, the
+        other members would start pinging those nodes, which adds more load. Healthy remote nodes could then be fenced.
         """
         for each in self._held.values():
             if (search := each.search) is not None and each.starting and not (each.dialer.trouble or search.asked):
@@ -343,7 +345,10 @@ class Connections:
     # searches
 
     def reached(self, member: str, name: str, now: Milliseconds) -> None:
-        """Record that another member reached the node, and keep trying briefly in case the node has just come up."""
+        """Record that another member has reached a remote node to which this member cannot connect.
+
+        This member keeps trying for a short time, because the remote node may only just have come up.
+        """
         connection = self._held.get(name)
         if connection is not None and (search := connection.search) is not None and member != self._me:
             if not search.reached_by:
@@ -352,7 +357,10 @@ class Connections:
             self.advance(now)
 
     def passed_on(self, name: str, now: Milliseconds) -> None:
-        """Record that the DC has asked the other members to probe the node, and allow them time to do so."""
+        """Record that the DC has asked the other members to ping a remote node to which this member cannot connect.
+
+        Wait for their results before giving up on the node.
+        """
         connection = self._held.get(name)
         if connection is not None and (search := connection.search) is not None and search.asked:
             search.passed_on, search.until = True, max(search.until, now + self._beat_ms)
@@ -408,7 +416,10 @@ class Connections:
     def _end(
         self, name: str, news: ConnectionEnd, reason: str, now: Milliseconds, reached_by: tuple[str, ...] = ()
     ) -> None:
-        """Close a connection that ended without a stop request, and record the result."""
+        """Close a remote node connection that has ended although the DC did not ask to stop it.
+
+        Record the outcome as an operation result of the connection resource.
+        """
         connection = self._held.pop(name)
         connection.dialer.close()
         failed, operation = news is ConnectionEnd.UNREACHED, connection.operation

@@ -70,7 +70,7 @@ class HasDocument(Protocol):
 
     @property
     def point(self) -> HistoryPoint:
-        """The replica's position in the CIB's history."""
+        """The current version and recent version history of the CIB."""
 
 
 class NodeRow(msgspec.Struct, frozen=True):
@@ -92,7 +92,11 @@ class NodeRow(msgspec.Struct, frozen=True):
 
 
 class CibView:
-    """Reads the local CIB and builds requests to update it. The controller keeps `wall` and `voters` current."""
+    """Reads the local CIB and builds requests to update it.
+
+    The controller must keep two attributes up to date: `wall`, the current Unix time, and `voters`, the nodes that have
+    a quorum vote.
+    """
 
     def __init__(self, replica: HasDocument) -> None:
         self._replica = replica
@@ -116,7 +120,7 @@ class CibView:
         return self._replica.document
 
     def point(self) -> HistoryPoint:
-        """Return the replica's position in the CIB's history."""
+        """Return the current version and recent version history of the local CIB."""
         return self._replica.point
 
     def options(self) -> ClusterOptions:
@@ -184,7 +188,9 @@ class CibView:
         return max([0, *(entry.call_id for entry in self.history(name, resource))])
 
     def has_single_result(self, name: str, resource: str) -> bool:
-        """Return whether a resource's history on a node contains a non-recurring operation."""
+        """Return whether a resource's history on a node contains at least one result of a single-run (non-recurring)
+        operation, such as a start or probe.
+        """
         return any(not entry.interval_ms for entry in self.history(name, resource))
 
     def is_same(self, name: str, result: Finished) -> bool:
@@ -211,10 +217,11 @@ class CibView:
     # writing: histories
 
     def record_result(self, name: str, result: Finished) -> list[Request]:
-        """Return the requests that record an operation result.
+        """Return the CIB requests that record an operation result.
 
-        If the result was lost with its executor, the resource's state is unknown. Its history is erased so that it is
-        probed. A stop that is lost in this way therefore does not cause fencing.
+        If the executor died during the operation, the resource's state is unknown. The requests then erase the
+        resource's history, so that the scheduler probes it. An interrupted stop is therefore not a failed stop, and
+        does not cause fencing.
         """
         resource = result.operation.resource
         if result.exit_code == OcfExit.UNKNOWN:
@@ -233,7 +240,10 @@ class CibView:
         return requests
 
     def _delete_pending_monitors(self, name: str, resource: str) -> list[Request]:
-        """Return the requests that delete pending monitors, which a change of the resource's state has cancelled."""
+        """Return the CIB requests that delete the "pending" history entries of a resource's monitors.
+
+        They are used when a change of the resource's state has cancelled those monitors.
+        """
         silenced = [
             entry.entry
             for entry in self.history(name, resource)
@@ -284,10 +294,11 @@ class CibView:
         return [*requests, status.record_operation(self.id_of(name), _resource(result), record)]
 
     def replace_history(self, name: str, table: ResourceTable) -> list[Request]:
-        """Return the requests that replace a node's history with its executor's resource table.
+        """Return the CIB requests that replace a node's operation history with the resource states that its executor
+        reported.
 
-        A resource in an unknown state gets no history, because its last result may predate a lost operation. The
-        scheduler then probes it before starting it anywhere.
+        A resource in an unknown state gets no history, because an operation may have run since its last known result.
+        The scheduler then probes the resource before starting it anywhere.
         """
         resources = []
         for state in table.resources:
@@ -323,10 +334,11 @@ class CibView:
     # writing: attributes
 
     def set_transient(self, name: str, attribute: str, value: str, *, private: bool = False) -> list[Request]:
-        """Return the requests that set a transient attribute. `value++` and `value+=N` start from 0.
+        """Return the CIB requests that set a transient node attribute. For `value++` and `value+=N`, an unset attribute
+        counts as 0.
 
-        A copy that another program wrote under a different ID is deleted, because only one of two values would take
-        effect.
+        If another program has stored the same attribute under a different XML ID, that nvpair is deleted, so that it
+        cannot override the new value.
         """
         node_id, present = self.id_of(name), self.transient(name).get(attribute)
         requests = []
@@ -403,10 +415,11 @@ class CibView:
         return self.delete_transient(name, failures_of(self.transient(name), resource, operation, interval_ms))
 
     def request_shutdown(self, name: str) -> list[Request]:
-        """Return the request that sets a node's `shutdown` attribute, keeping any existing timestamp.
+        """Return the CIB request that sets a node's `shutdown` attribute. If the attribute is already set, its
+        timestamp is reused.
 
-        It is written even if it is already set, because an earlier request in the same write may replace the node's
-        attributes.
+        The request is returned in that case too, because an earlier request in the same transaction may erase the
+        node's attributes.
         """
         since = self.transient(name).get(SHUTDOWN, "0")
         return [status.set_transient_attribute(self.id_of(name), SHUTDOWN, since if since != "0" else str(self.wall))]
@@ -426,10 +439,10 @@ class CibView:
         return other_cluster_manager.marked(nodes(self.document))
 
     def clear_marks(self, names: Iterable[str]) -> list[Request]:
-        """Return the requests that delete the records that these nodes left resources running or run another cluster
-        manager.
+        """Return the CIB requests that delete two markers from the named nodes: "left resources running" and "runs
+        another cluster manager".
 
-        Call this once the nodes' real state is known.
+        Call this once the real state of the nodes' resources is known.
         """
         marked = {node.uname: node for node in nodes(self.document) if _MARKS & node.attributes.keys()}
         return [
@@ -444,7 +457,7 @@ class CibView:
         self.engine, self.numbers.corosync_ids = settings.engine, dict(settings.node_ids)
 
     def assign_node_ids(self, members: Iterable[str]) -> None:
-        """Assign numeric IDs to the voters and the given members that have no ID yet."""
+        """Assign a numeric node ID to each voting node, and to each node in `members`, that has no ID yet."""
         self.numbers.assign(self.document, (*self.voters, *members))
 
     def missing_nodes(self) -> list[Request]:
@@ -453,10 +466,11 @@ class CibView:
         return [add_node(self.id_of(name), name) for name in self.voters if name not in listed]
 
     def stray_states(self) -> list[Request]:
-        """Return the requests that move each `node_state` entry whose ID differs from the node's configured ID.
+        """Return the CIB requests that correct each `node_state` ID that differs from the node's ID in the `nodes`
+        section.
 
-        A member gets a `node_state` before it is in the `nodes` section, where an administrator may then add it with
-        any ID. If the IDs differed, the scheduler would treat a healthy node as never seen.
+        A mismatch arises if a node joins first, and an administrator then adds it to the `nodes` section with a
+        different ID. The scheduler would then treat a healthy node as never seen.
         """
         ids = {node.uname: node.id for node in nodes(self.document)}
         rows = [(name, row.id) for name, row in self.node_rows().items()]
@@ -472,18 +486,19 @@ class CibView:
         return [set_property(name, value) for name, value in marks.items() if present.get(name) != value]
 
     def missing_watchdog(self) -> list[Request]:
-        """Return the request that sets have-watchdog if it is needed.
+        """Return the CIB request that sets the `have-watchdog` property, if watchdog fencing is enabled and the
+        property is not set yet.
 
-        The scheduler treats a watchdog as a fence device.
+        The property makes the scheduler count the watchdog as a fence device.
         """
         options = self.options()
         known = is_true(options.values.get(_WATCHDOG, ""))
         return [] if known or not options.watchdog_timeout_ms else [set_property(_WATCHDOG, "true")]
 
     def outdated_watchdog(self) -> list[Request]:
-        """Return the request that clears have-watchdog after watchdog fencing was disabled.
+        """Return the CIB request that clears the `have-watchdog` property after watchdog fencing was disabled.
 
-        The cluster may then have no fence device at all.
+        Otherwise the scheduler would assume that fencing is possible even with no fence device.
         """
         options = self.options()
         known = is_true(options.values.get(_WATCHDOG, ""))
@@ -502,10 +517,11 @@ class CibView:
         return [self._present(name, join="pending")]
 
     def member_held(self, name: str, *, idle: bool) -> list[Request]:
-        """Return the request that records a member as barred from receiving resources until its fencing has ended.
+        """Return the CIB request that bars a member from receiving resources until its pending fencing has ended.
 
-        An `idle` node is recorded as outside the membership although its controller runs. Otherwise the scheduler would
-        start no resource anywhere until it had been probed on that node.
+        If the node runs no resources (`idle`), it is recorded as not being a member, although its controller is
+        running. If it were recorded as a member, the scheduler would delay all resource starts until it could probe
+        that node.
         """
         if not idle:
             return [self._present(name, join="pending", expected="member")]
@@ -520,20 +536,21 @@ class CibView:
         return self._update(name, in_ccm=since, crmd=online, join=join, expected=expected)
 
     def member_gone(self, name: str, *, clean: bool) -> list[Request]:
-        """Return the request that records a node as no longer a member.
+        """Return the CIB request that records that a node is no longer a member.
 
-        `clean` means that it left cleanly or never ran a resource. Without `clean`, even a node that was barred from
-        running resources is recorded as unclean, because only the current DC can judge whether it was really idle.
+        Set `clean` if the node left cleanly or is known never to have run a resource. Otherwise the node is recorded as
+        unclean. This applies even if the CIB shows that it was barred from running resources, because only the current
+        DC can judge whether it really ran none.
         """
         row = self.node_row(name)
         doubtful = "member" if row is not None and row.held else None
         return [self._update(name, in_ccm=0, crmd=0, join="down", expected="down" if clean else doubtful)]
 
     def controller_gone(self, name: str, *, let_go: bool) -> list[Request]:
-        """Return the request that records that a member's controller is not running.
+        """Return the CIB request that records that a member's controller is not running.
 
-        The state of its resources is unknown, so the scheduler treats the node as unclean. The exception is `let_go`,
-        which means that the DC had already approved the node's shutdown.
+        The scheduler then treats the node as unclean, because the state of its resources is unknown. Set `let_go` to
+        prevent this if the DC had already approved the node's shutdown.
         """
         row = self.node_row(name)
         since = row.in_ccm if row is not None and row.in_ccm else self.wall

@@ -46,7 +46,8 @@ def _enabled_devices(document: Document) -> list[Device]:
 def device_query(document: Document, question: Question, name: str, timeout_ms: int) -> DeviceQuery:
     """Prepare a client's query of the fence devices.
 
-    A stopped device never fences, but it can be queried by name before it is enabled.
+    A disabled device is never used for fencing, but a client can still query it by name, for example to test it before
+    enabling it.
     """
     if question == "devices":
         return DeviceQuery(devices_of(document, concurrent=True), question, name, timeout_ms)
@@ -55,7 +56,11 @@ def device_query(document: Document, question: Question, name: str, timeout_ms: 
 
 
 def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[TopologyLevel]:
-    """Convert a configured fencing level for the fencer. A name or pattern may also match unconfigured nodes."""
+    """Convert a fencing level from the CIB into the fencer's format.
+
+    A level that targets a node attribute becomes one level for each matching node in `known`. A level that targets a
+    name or pattern is passed on as it is, so it also applies to nodes that are not in the CIB.
+    """
     if level.target:
         yield TopologyLevel(level.target, level.index, level.devices)
     elif level.target_pattern:
@@ -67,7 +72,10 @@ def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[
 
 
 class AgentRuns:
-    """Maps the fencer's run numbers to lrmd's request numbers for the fence agent calls in progress."""
+    """Tracks the running fence agent calls.
+
+    The fencer and lrmd number each call differently, and this class maps between the two numbers.
+    """
 
     def __init__(self) -> None:
         self._runs: dict[int, RunAgent] = {}
@@ -81,7 +89,10 @@ class AgentRuns:
         return RunOnce(request, agent, effect.action, effect.timeout_ms, effect.parameters, effect.device)
 
     def request_of(self, run: int) -> int | None:
-        """Stop tracking an abandoned agent call and return its lrmd request number, if any."""
+        """Stop tracking a fence agent call that the fencer has abandoned.
+
+        Return its lrmd request number if the call was still tracked.
+        """
         request = self._requests.pop(run, None)
         if request is not None:
             self._runs.pop(request, None)

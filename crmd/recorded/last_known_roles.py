@@ -39,9 +39,10 @@ def from_history(document: Document, node_id: str, resource: str) -> list[Reques
 
 
 def after_lost(document: Document, node_id: str, operation: Operation) -> list[Request]:
-    """Return the CIB update that saves the role that a resource may have after an operation whose result was lost.
+    """Return the CIB update that records the role in which a resource may be active, after the result of an operation
+    on it was lost.
 
-    Nothing is saved for a remote connection, which has ended in that case.
+    Nothing is recorded for a remote connection resource, because a lost result means that the connection has closed.
     """
     if operation.agent == CONNECTION:
         return []

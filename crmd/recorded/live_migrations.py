@@ -45,9 +45,10 @@ class Histories(Protocol):
 
 
 def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
-    """Return the requests that delete the history entries of live migrations that this operation result concludes.
+    """Return the CIB requests that delete a live migration's history entries, if `result` shows that the migration is
+    over.
 
-    Apply them before recording the result.
+    Apply these requests before recording the result.
     """
     operation = result.operation
     if operation.interval_ms or operation.action == _DEPARTURE:
@@ -71,9 +72,11 @@ def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
 def _may_be_target(history: Sequence[HistoryEntryView]) -> bool:
     """Return whether a resource's history on a node suggests that the node may be the target of a live migration.
 
-    This cheap test saves an ordinary stop from searching the histories of hundreds of remote nodes. If it misses a
-    migration, the scheduler checks the node again. By then the history shows the resource as stopped, which passes this
-    test.
+    This is so if an entry names a migration source or shows the resource as stopped. The test is a quick filter that
+    avoids searching the histories of all other nodes after every ordinary stop.
+
+    A missed migration is harmless. The scheduler checks the resource on this node again, and by then the history shows
+    it as stopped, so the test returns True.
     """
     return any(each.migrate_source or _shows_stopped(each) for each in history)
 
@@ -95,10 +98,10 @@ def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[
 
 
 def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]) -> list[Request]:
-    """Return the requests that clear `migrate_to` history entries, now that the target has reported the resource's
-    state.
+    """Return the CIB requests that delete the source nodes' `migrate_to` history entries, now that the migration target
+    has reported the resource's state.
 
-    An entry is cleared only if its source node has since run another operation on the resource.
+    An entry is kept if it is still the source node's latest operation on the resource.
     """
     requests: list[Request] = []
     for source in sources:
@@ -115,20 +118,25 @@ def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]
 
 
 def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
-    """Return the requests that force a probe on live migration targets when the source node's history is deleted.
+    """Return the CIB requests that force a probe on live migration targets, for use when the source node's history is
+    deleted.
 
-    If the migration was not announced in the target's history, the source's `migrate_to` entry is the only evidence
-    that the resource may be on the target. The target's history is then erased, so that it is probed. A target whose
-    history shows that the resource may still arrive (see `may_arrive`) keeps it, because a probe could come too early.
+    The source's `migrate_to` entry may be the only evidence that the resource could be running on the target. The
+    resource's history on the target is therefore erased, which makes the scheduler probe it there.
+
+    The exception is a target whose own history already records the incoming migration (see `may_arrive`). That history
+    is kept, because a probe could run before the resource has arrived.
     """
     departures = [entry for entry in cib.history(source, resource) if entry.operation == _DEPARTURE]
     return [request for entry in departures for request in _force_probe(cib, entry.migrate_target, entry.resource)]
 
 
 def left_out(cib: Histories, result: Finished) -> list[Request]:
-    """Return the requests that force a probe of the target if a `migrate_to` result is not recorded.
+    """Return the CIB requests that force a probe on a migration's target node, for a `migrate_to` result that will not
+    be written to the history.
 
-    A source that stalled and was not fenced can complete the migration long after the target's last stop.
+    The probe is needed because a source node that stalled and was not fenced can complete the migration long after the
+    target recorded the resource as stopped.
     """
     operation = result.operation
     if operation.action != _DEPARTURE:
@@ -150,19 +158,21 @@ def _force_probe(cib: Histories, target: str, resource: str) -> list[Request]:
 
 
 def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
-    """Return whether a node's last operation shows that the resource may still be migrating there.
+    """Return whether a resource's history on a node shows that a live migration to that node may still be in progress.
 
-    That operation either announced the incoming migration, or was a stop that could not wait for the source node to
-    finish.
+    This is so if the last entry announces an incoming migration, or is a stop that ran before the source node had
+    finished the migration.
     """
     last = max((each for each in history if not each.interval_ms), key=lambda each: each.call_id, default=None)
     return last is not None and bool(last.migrate_source) and _shows_stopped(last)
 
 
 def without_finished_migrations(results: Sequence[Finished]) -> tuple[Finished, ...]:
-    """Return an executor's results for one resource, oldest first, without the migrations that a later stop ended.
+    """Return an executor's results for one resource, oldest first, omitting live migrations that were followed by a
+    stop.
 
-    A `migrate_to` is dropped only if it was announced to the target node, whose history then records the outcome.
+    A `migrate_to` result is omitted only if the target node was notified of the migration, because the target's own
+    history then records the outcome.
     """
     kept: list[Finished] = []
     seen: set[str] = set()

@@ -24,18 +24,19 @@ def kept(state: ResourceState) -> tuple[Finished, ...]:
 
 
 def history_slot(result: Finished) -> Place:
-    """Return the key under which an operation result replaces earlier ones.
+    """Return the key of the history entry in which an operation result is stored. A new result replaces any earlier
+    result with the same key.
 
-    Each recurring operation has its own key, and all non-recurring operations of a resource share one.
+    Each recurring operation has its own key. All non-recurring operations of a resource share one key.
     """
     operation = result.operation
     return (operation.resource, operation.action if operation.interval_ms else "", operation.interval_ms)
 
 
 def newest_calls(table: ResourceTable | None) -> dict[Place, int]:
-    """Return the highest call ID that an executor reports for each operation.
+    """Return the highest call IDs in an executor's report.
 
-    A resource's non-recurring operations count as one (see `history_slot`).
+    Each resource has one value per recurring operation, and one for all its non-recurring operations together.
     """
     newest: dict[Place, int] = {}
     for state in table.resources if table is not None else ():
@@ -46,10 +47,11 @@ def newest_calls(table: ResourceTable | None) -> dict[Place, int]:
 
 
 def is_superseded(result: Finished, entries: tuple[HistoryEntryView, ...]) -> bool:
-    """Return whether writing a monitor's result would overwrite a later result of the same call.
+    """Return whether the CIB history already has a newer result of the same recurring monitor, which `result` must not
+    overwrite.
 
-    All results of a recurring operation share a call id, and the executor gives them strictly increasing times.
-    Failures share one history entry, and expected results share another.
+    All results of a recurring operation have the same call ID, so they are compared by their timestamps, which strictly
+    increase. Failures and expected results are stored in separate history entries, and are compared separately.
     """
     later = (each for each in entries if each.call_id == result.call_id and each.last_rc_change > result.changed_at)
     return any(each.interval_ms and each.entry.endswith("_last_failure_0") != is_expected(result) for each in later)
@@ -71,9 +73,9 @@ def single_results(table: ResourceTable) -> set[str]:
 def recordable_results(results: tuple[Finished, ...], has_single: Callable[[str], bool]) -> tuple[Finished, ...]:
     """Return the operation results in a batch that may be written to the CIB history.
 
-    A recurring monitor's result is written only if the resource's history also has a non-recurring result, which
-    `has_single` checks. A history without one was erased because the state is unknown, and a monitor result alone would
-    prevent the necessary probe.
+    A recurring monitor's result is left out unless the resource's history contains a non-recurring operation, such as a
+    start or probe. The callback `has_single` checks this. If there is no such operation, the history was erased to
+    force a probe, and a new monitor entry would make the scheduler skip that probe.
     """
     known: dict[str, bool] = {}
     placed = []

@@ -28,16 +28,17 @@ def marked(nodes: Iterable[ConfiguredNode]) -> dict[str, dict[str, str]]:
 
 
 def saved_attributes(mark: Mapping[str, str]) -> dict[str, str]:
-    """Return the node attributes that were saved in a node's `runs-other-manager` record, without the record's
-    metadata.
+    """Return the node attributes that a node saved before it switched to another cluster manager.
+
+    `mark` is its parsed `runs-other-manager` attribute, whose internal bookkeeping entries are left out.
     """
     return {name: value for name, value in mark.items() if name not in (LIFE, ENGINE)}
 
 
 def is_about_to_go(mark: Mapping[str, str], generation: int) -> bool:
-    """Return whether a member is about to leave for another cluster manager.
+    """Return whether a member has announced a switch to another cluster manager but has not left yet.
 
-    It is if it has not restarted since it wrote its `runs-other-manager` record.
+    This is the case if the member has not restarted since it set its `runs-other-manager` attribute.
     """
     return mark.get(LIFE) == str(generation)
 
@@ -50,9 +51,9 @@ def probes_only(graph: Graph) -> Graph:
 
 
 def passive_notice(marks: Mapping[str, Mapping[str, str]]) -> str:
-    """Return the status message that explains why no resource is started or stopped and no node is fenced.
+    """Return the status message for a cluster in which some nodes run another cluster manager or cluster stack.
 
-    The reason is that some nodes run another cluster manager or cluster stack.
+    The message explains that no resource is started or stopped, and no node is fenced, until this is resolved.
     """
     listed = ", ".join(sorted(marks))
     if all(ENGINE in mark for mark in marks.values()):

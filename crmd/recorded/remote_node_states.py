@@ -35,10 +35,11 @@ def state_of(cib: CibView, name: str) -> RemoteStateView:
 
 
 def joined(cib: CibView, name: str, incarnation: int, *, stopping: bool, runs_resources: bool) -> list[Request]:
-    """Record that a remote node has joined.
+    """Return the CIB requests that record that a remote node has joined.
 
-    A restart of its daemon deletes its transient attributes, unless it is in maintenance or its resources kept
-    running. Some agents set their promotion score only when they start.
+    If the node's daemon has restarted, the requests also delete the node's transient attributes. They are kept if the
+    node is in maintenance or its resources kept running, because some agents set their promotion score only on start
+    and would not restore it.
     """
     state, attributes = state_of(cib, name), cib.transient(name)
     requests = []
@@ -52,9 +53,10 @@ def joined(cib: CibView, name: str, incarnation: int, *, stopping: bool, runs_re
 
 
 def in_container(cib: CibView, name: str, container: Container) -> list[Request]:
-    """Record that a bundle node is up.
+    """Return the CIB requests that record a bundle node as up.
 
-    `last_host` is kept when the container stops, so that the scheduler knows where its data is.
+    The container's host is also stored as `last_host`. That value remains after the container stops, so that the
+    scheduler knows which host has the container's data.
     """
     state = state_of(cib, name)
     if state.in_ccm and (state.host, state.container) == container:
@@ -130,20 +132,27 @@ def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
 
 
 def absent(name: str, why: str) -> list[Request]:
-    """Return the request that marks a remote node as absent, so that it is neither connected nor fenced."""
+    """Return the CIB request that marks a remote node as absent.
+
+    The cluster does not connect to or fence an absent node.
+    """
     return [status.update_remote_state(name, in_ccm="0", absent=why)]
 
 
 def unused(name: str, why: str) -> list[Request]:
-    """Return the request that keeps the cluster from connecting to or fencing a remote node that it may not use yet.
+    """Return the CIB request that stops the cluster from connecting to or fencing a remote node, while remote nodes
+    cannot be used yet.
 
-    A node that was never seen is not recorded as down, because resources may be running on it.
+    The request does not record the node as down, because a node that the cluster has never seen may be running
+    resources.
     """
     return [status.update_remote_state(name, absent=why)]
 
 
 def clear_absence(cib: CibView, name: str) -> list[Request]:
-    """Return the request that clears a remote node's absence, so that the cluster connects to it again."""
+    """Return the CIB request that removes a remote node's `absent` marker, so that the cluster tries to connect to the
+    node again.
+    """
     return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []
 
 
@@ -156,9 +165,11 @@ def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
 
 
 def leased(cib: CibView, name: str) -> list[Request]:
-    """Return the request that records that a remote node will stop its resources if it loses its connection.
+    """Return the CIB request that records a remote node's confirmation that it will stop its resources if it is
+    disconnected.
 
-    The node's confirmation of this is ignored during maintenance mode, because it is then outdated.
+    Nothing is recorded while the node is in maintenance mode, because the confirmation must date from before the
+    maintenance began.
     """
     state = state_of(cib, name)
     return [status.update_remote_state(name, unleased="0")] if state.unleased and not state.in_maintenance else []

@@ -15,10 +15,10 @@ from crmd.recorded.cib_view import CibView
 
 
 def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
-    """Return the requests that delete a resource's last failure from a node's history.
+    """Return the CIB requests that delete a resource's last failure from a node's history.
 
-    If a monitor failed and no recovery followed, the whole history is erased so that the resource is probed. The
-    preceding result would show it as healthy, and the monitor only reports changes.
+    If a monitor failed and the resource was not recovered, the whole history is erased to force a probe. Deleting only
+    the failure would make the resource look healthy, and a recurring monitor does not report the same failure twice.
     """
     requests: list[Request] = []
     for name in dict.fromkeys((resource, base_name(resource))):
@@ -35,10 +35,10 @@ def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
 
 
 def delete_resource_state(cib: CibView, node: str, resource: str) -> list[Request]:
-    """Return the requests that delete a resource's history on a node.
+    """Return the CIB requests that delete a resource's history on a node.
 
-    For a deleted resource, they also delete the fail counts and promotion scores, which a new resource with the same
-    name would inherit.
+    If the resource is no longer configured, its fail counts and promotion scores are deleted too. Otherwise a new
+    resource with the same name would inherit them.
     """
     requests = cib.delete_resource_history(node, resource)
     if is_configured(cib, resource):
@@ -59,7 +59,10 @@ def configured_names(cib: CibView) -> set[str]:
 
 
 def names_within(cib: CibView, resource: str) -> set[str]:
-    """The primitives of a group, clone or bundle at any depth, and the connections of guests that run in them."""
+    """Return the names of all primitives inside a group, clone or bundle.
+
+    If a primitive runs a guest node, that node's connection resource is included.
+    """
     names = primitives_within(cib.document, resource)
     return {
         *names,

@@ -40,7 +40,7 @@ class LeftResource(msgspec.Struct, frozen=True):
 
 
 class LeftRunningMark(msgspec.Struct, frozen=True):
-    """The resources that one node left running."""
+    """The CIB record of the resources that a node left running when its cluster software stopped."""
 
     node: str
     resources: tuple[LeftResource, ...]
@@ -55,7 +55,11 @@ def to_text(resources: Iterable[LeftResource]) -> str:
 
 
 def from_text(text: str) -> tuple[LeftResource, ...]:
-    """Parse the left-running attribute. It may be written by hand, so even a malformed word names a resource."""
+    """Parse the node attribute that lists the resources left running on a stopped node, such as `vip,db=promoted/100`.
+
+    Parsing is lenient, because administrators can set the attribute by hand. A malformed entry still counts as a
+    running resource.
+    """
     found = []
     for word in text.replace(",", " ").split():
         name, _, rest = word.partition("=")
@@ -82,10 +86,10 @@ class Withheld(msgspec.Struct, frozen=True):
 def withhold(
     graph: Graph, present: tuple[LeftRunningMark, ...], cluster_size: int
 ) -> tuple[Graph, tuple[Withheld, ...]]:
-    """Remove the starts and promotions of resources that a stopped node left running from a transition graph. Dependent
-    actions are removed too. Return the new graph and the blocked resources.
+    """Filter a transition graph so that it does not start or promote resources that a stopped node left running.
 
-    `present` lists what each absent node left running, and `cluster_size` is the number of configured nodes.
+    Return the new graph and the blocked resources. Actions that depend on a removed action are removed too. `present`
+    holds the CIB's records of the resources left running, and `cluster_size` is the number of configured nodes.
     """
     if not present:
         return graph, ()
@@ -149,9 +153,10 @@ def _forbidden(action: Action, present: tuple[LeftRunningMark, ...], cluster_siz
 
 
 def _may_run_beside(action: Action, cluster_size: int) -> bool:
-    """Return whether the action starts an instance of an anonymous clone that may run on every node.
+    """Return whether a start is safe even if the resource is already running on another node.
 
-    With a lower clone-max, starting another instance could exceed the limit.
+    This is true only for an instance of an anonymous clone whose clone-max allows it to run on every node. With a lower
+    clone-max, the start could exceed that limit.
     """
     limit = meta(action, "clone_max")
     return (

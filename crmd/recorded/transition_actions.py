@@ -97,7 +97,11 @@ def leaves_unmonitored(graph: Graph) -> bool:
 
 
 def probes_promotable(graph: Graph) -> bool:
-    """Return whether a graph probes a promotable instance. A node's promotion score may count only after that probe."""
+    """Return whether a transition graph probes an instance of a promotable clone.
+
+    If so, the scheduler must run again afterwards, because it can ignore a node's promotion score until the probe has
+    run.
+    """
     actions = (action for synapse in graph.synapses for action in synapse.actions)
     return any(each.task == "monitor" and not interval_ms(each) and meta(each, "promoted_max") for each in actions)
 

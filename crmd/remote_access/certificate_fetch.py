@@ -25,8 +25,9 @@ def is_in_use(document: Document) -> bool:
 
 
 class AuthorityFetch:
-    """Fetches the certificate that this member needs to connect to remote nodes, if it is missing and any are
-    in use.
+    """Fetches the certificate that this member needs to connect to remote nodes.
+
+    It does so only if the certificate is missing and the cluster has remote nodes.
     """
 
     def __init__(self, config: Path, note: Callable[[Note], None], command: Sequence[str] | None = None) -> None:

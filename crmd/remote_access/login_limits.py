@@ -38,7 +38,10 @@ class AddressLimits:
         """The number of consecutive failed logins per address, and the time of the last one."""
 
     def connects(self, address: str) -> str:
-        """Count a new unauthenticated connection, or return the reason for rejecting it."""
+        """Check a new, unauthenticated connection against the connection limits.
+
+        Return the reason if it must be rejected. Otherwise add it to the counts.
+        """
         strangers = self._strangers.total()
         if strangers >= UNAUTHENTICATED_MAX or self._known.total() + strangers >= CONNECTIONS_MAX:
             return "too many connections"
@@ -54,7 +57,10 @@ class AddressLimits:
             del self._strangers[address]
 
     def logged_in(self, address: str, user: str) -> str:
-        """Count an authenticated connection until `logged_out`, or return the reason for rejecting it."""
+        """Check a connection that has just logged in against the connection limits.
+
+        Return the reason if it must be rejected. Otherwise count it until `logged_out` is called.
+        """
         self._wrong.pop(address, None)
         if user not in EXEMPT:
             count, limited = self._known[user], sum(self._known[one] for one in self._known if one not in EXEMPT)

@@ -33,7 +33,10 @@ class RemotePort:
         self._process = HelperProcess()
 
     def follow(self, attribute: Callable[[str], str | None]) -> None:
-        """Check for a changed port after a CIB change. `attribute` reads an attribute of the `cib` element."""
+        """Check whether a CIB change has changed `remote-tls-port`.
+
+        `attribute` is a function that returns an attribute of the `cib` element by name.
+        """
         wanted = (attribute(TLS_PORT), attribute(CLEAR_PORT))
         if wanted != self._wanted:
             self._wanted = wanted

@@ -23,7 +23,11 @@ DEFAULT_PORT = 3121
 
 
 def member_context(config: Path) -> ssl.SSLContext:
-    """Return a member's TLS context, or raise `UnusableFile`. The caller must check the remote node's `fingerprint`."""
+    """Return the TLS context with which a cluster member connects to remote nodes, or raise `UnusableFile`.
+
+    The context does not check the host name. The caller must compare the node's certificate with the fingerprint in the
+    CIB.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     remedy = (
@@ -34,7 +38,10 @@ def member_context(config: Path) -> ssl.SSLContext:
 
 
 def machine_context(config: Path) -> ssl.SSLContext:
-    """Return a remote node's TLS context, which requires a member's certificate, or raise `UnusableFile`."""
+    """Return the TLS context with which a remote node accepts connections, or raise `UnusableFile`.
+
+    A connecting peer must present a cluster member's certificate.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.options |= ssl.OP_NO_TICKET
     context.num_tickets = 0

@@ -97,10 +97,12 @@ class PasswordCheck:
 
 
 async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wait_ms: int) -> Authenticated:
-    """Read and verify a client's login. `hand_over` sends the reply if it succeeds.
+    """Read a remote client's login request, verify it, and return the authenticated user. The success reply is sent
+    later, by `hand_over`.
 
-    `wait_ms` is the remaining lockout of the client's address. Raise `LoginRefused` for wrong credentials, and
-    `FrameTooLarge`, `msgspec.DecodeError` or `EOFError` if no login could be checked.
+    `wait_ms` is how much longer the client's address is locked out after failed logins. Raise `LoginRefused` for wrong
+    credentials, and `EOFError` if the client is locked out or disconnects. Raise `FrameTooLarge` or
+    `msgspec.DecodeError` for an invalid request.
     """
     login = _decode_login(await outside.receive(LOGIN_BYTES_MAX))
     if wait_ms:

@@ -93,7 +93,10 @@ class PasswordCache:
         )
 
     def matches(self, users: RemoteUsers, user: str, password: str) -> bool:
-        """Verify a password with scrypt and cache a success. It takes equally long for an unknown user."""
+        """Verify a password with scrypt, and cache it if it is correct.
+
+        The check takes equally long for an unknown user, so that timing does not reveal which users exist.
+        """
         wanted = users.passwords.get(user, NOBODY)
         if not wanted.matches(password) or wanted is NOBODY:
             return False

@@ -101,7 +101,7 @@ LINES_MAX = 20
 
 
 class TooMuchUnread(CibError):
-    """Raised if a user's clients have too many unread replies."""
+    """Raised if too many replies are queued for a user because the user's client programs are not reading them."""
 
     rc = exit_codes.TRY_AGAIN
 
@@ -123,10 +123,12 @@ class _Open:
 class ClientApi:
     """Serves the controller's API on all client connections.
 
-    `ask` passes a request, with its user and origin, to the controller's state machine, and `waiting` returns the
-    length of its event queue. `divergences` lists the conflicting copies of the CIB. `messaging` queries the cluster
-    stack. `defect` receives any unexpected exception from a request, whose connection is then closed. `masked` is the
-    CIB with secrets masked, for clients on remote nodes and in containers.
+    The constructor takes several callbacks. `ask` passes a client request to the controller's state machine, and
+    `waiting` returns the length of the state machine's event queue. `divergences` lists the saved conflicting copies of
+    the CIB. `messaging` queries the status of the cluster stack. `defect` receives any unexpected exception that a
+    request causes. That client's connection is then closed.
+
+    Clients on remote nodes and in containers read from `masked`, a copy of the CIB with secrets masked.
     """
 
     def __init__(
@@ -255,9 +257,10 @@ class ClientApi:
             client.connection.close()
 
     async def _read_request(self, client: ToolClient, length: int) -> bool:
-        """Read and handle a request of the announced length. Return False if the connection must close.
+        """Read and handle a client request, whose `length` has already been read from the frame header. Return False if
+        the connection must be closed.
 
-        To bound memory, a user's next large request is read only after the previous one has been answered.
+        To limit memory use, a user's next large request is read only after the previous one has been answered.
         """
         trusted = client.seat.trusted
         longest = MAX_FRAME_BYTES if trusted else self._large_max
@@ -424,7 +427,10 @@ class ClientApi:
                 await _next_answer(client)
 
     async def _try_writes(self, client: ToolClient, request: TryWrites) -> None:
-        """Answer a dry run. A large one runs in a separate process, like an expensive query."""
+        """Perform a dry run of a client's CIB writes and send the result.
+
+        A large dry run is performed in a separate process, so that it does not block the controller.
+        """
         if self._write_conditions is None:
             client.send(Failed(request.id, exit_codes.PROTOCOL, "this controller does not support dry runs"))
             return
@@ -453,9 +459,10 @@ class ClientApi:
             await self._send_content(client, request.id, lambda: xml)
 
     async def _send_content(self, client: ToolClient, number: int, content: Callable[[], bytes]) -> None:
-        """Build and send a query result once the user has read enough earlier replies.
+        """Build a CIB query result and send it to the client.
 
-        At most one large result is built per event loop iteration.
+        If too many earlier replies are still queued for this user, wait until they have been read. At most one large
+        result is built per event loop iteration, so that the controller stays responsive.
         """
         while True:
             await _until_read(client)
@@ -488,7 +495,7 @@ class ClientApi:
     async def _hand_over(self, client: ToolClient, request: ClientRequest, named: str = "") -> None:
         """Pass a client's request to the controller's state machine.
 
-        `named` is the user on whose behalf a privileged client acts, if any.
+        A privileged client can act on behalf of another user, whose name is then given in `named`.
         """
         user, asker = client.recorded_user, client.asker
         if named and not client.user and named != asker.user:
@@ -517,7 +524,10 @@ class ClientApi:
 
 
 def _compiles(expression: str) -> bool:
-    """Return whether an XPath is valid. An invalid one is cheap, because it matches nothing."""
+    """Return whether an XPath expression is syntactically valid.
+
+    An invalid expression matches nothing, so it never needs to be treated as an expensive query.
+    """
     try:
         finder(expression)
     except (SyntaxError, ValueError):
@@ -536,7 +546,10 @@ def _query_of(request: QueryCib) -> Request:
 
 
 async def _acting(client: ToolClient, named: str) -> str:
-    """Return the user whose ACLs apply to a request. Only a privileged client can act as the `named` user."""
+    """Return the user whose ACLs apply to a request.
+
+    `named` is the user that the request asks to act as, which is allowed only for a privileged client.
+    """
     return client.user or await subject_of(named)
 
 
@@ -546,7 +559,10 @@ async def _next_answer(client: ToolClient) -> None:
 
 
 async def _until_read(client: ToolClient) -> None:
-    """Wait until the user has read enough earlier replies, or raise `TooMuchUnread` on a timeout."""
+    """Wait until the replies queued for this client's user are within the quota again.
+
+    Raise `TooMuchUnread` if they are not read in time.
+    """
     end = asyncio.get_running_loop().time() + UNREAD_S
     while client.is_crowded:
         if asyncio.get_running_loop().time() > end:

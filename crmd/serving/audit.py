@@ -59,7 +59,7 @@ _SECRET = re.compile("passw|secret|key|token|credential", re.IGNORECASE)
 
 
 class CibChange(NamedTuple):
-    """One change to the CIB, without its values, which may be secrets."""
+    """One CIB change as described in the audit log. Attribute values are omitted because they may be secrets."""
 
     operation: str
     element: str
@@ -177,14 +177,20 @@ def _attribute(request: UpdateAttribute) -> str:
 
 
 def begun(request: ClientRequest, what: RequestSummary, asker: Requester, node: str) -> Note | None:
-    """Return the record to log before a request runs, if the request could take this node down."""
+    """Return an audit record to log before a request runs.
+
+    This applies only to requests that could take this node down before their result is logged.
+    """
     if not isinstance(request, Fence | ConfirmFenced | RunCommand):
         return None
     return _note("notice", ASKED, f"{asker.describe(node)} asks to {what.text}", asker)
 
 
 def ended(what: RequestSummary, reply: ClientReply, asker: Requester, node: str, *, lasting: bool) -> Note | None:
-    """Return the audit record for a finished request, if any. `lasting` is false for transient attributes."""
+    """Return the audit record for a finished client request, unless the request needs none.
+
+    Set `lasting` to False if the request only updated a transient node attribute.
+    """
     match reply:
         case Failed(rc=rc, text=text) if rc in REFUSALS:
             return refused(what.text or "read", text, asker, node)
@@ -215,9 +221,9 @@ def tried(request: ApplyCib, asker: Requester, node: str) -> Note:
 
 
 def is_lasting(request: ClientRequest) -> bool:
-    """Return whether a request counts as a lasting change in the audit log.
+    """Return whether the audit log treats a request as a lasting change.
 
-    Only updates of transient attributes do not, because agents make them constantly.
+    The result is False only for updates of transient node attributes, which resource agents make constantly.
     """
     return not isinstance(request, UpdateAttribute) or request.lifetime == "forever"
 

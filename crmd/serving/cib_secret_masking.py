@@ -75,7 +75,10 @@ class MaskedCib:
         return any(any(self._secrets(each)) for each in select_marked(self.original.root, xpath))
 
     def _secrets(self, top: Element) -> Iterator[tuple[Element, str]]:
-        """Yield each element and XML attribute that must be masked. An alert's recipient often contains a token."""
+        """Yield each (element, attribute name) whose value must be masked as a secret.
+
+        Alert recipients are included, because they often contain an access token.
+        """
         yield from ((element, "error-output") for element in _WITH_ERROR_OUTPUT(top))
         for element in _WITH_TEXT(top):
             yield from ((element, name) for name in _FREE_TEXT if _HAS_SECRET.search(element.get(name, "")))
@@ -89,8 +92,8 @@ class MaskedCib:
     def _is_secret_attribute(self, name: str, value: str) -> bool:
         """Return whether a node attribute or cluster property appears to hold a secret.
 
-        Names such as `master-keydb` or `keydb_REPL_INFO` do not count. Agents derive them from a resource's name, and
-        must be able to read them.
+        Names that agents derive from a resource ID are exempt, because the agents must be able to read them. For
+        example, `master-keydb` and `keydb_REPL_INFO` are not secrets, although they contain "key".
         """
         if _HAS_SECRET.search(value):
             return True
@@ -107,13 +110,18 @@ class MaskedCib:
         return True
 
     def limits(self, user: str) -> bool:
-        """Report every user as restricted, so that subscribers never receive CIB patches, which would reveal
-        secrets.
+        """Return True for every user, as if ACLs restricted them all.
+
+        A restricted subscriber receives the whole masked CIB after each change instead of a patch. Patches are not
+        masked and would reveal secrets.
         """
         return True
 
     def part(self, user: str) -> Part | None:
-        """Return None, meaning that no CIB elements are hidden from the user. Masking hides only values."""
+        """Always return None, which means that the user may read every CIB element.
+
+        This class masks secret values but hides no elements.
+        """
         return None
 
     def version(self) -> tuple[int, int, int]:

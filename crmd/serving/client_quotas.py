@@ -78,7 +78,10 @@ class UserQuotas:
         seat.is_taken = False
 
     def hand_over(self, seat: ConnectionSlot, who: str, *, trusted: bool, now: float) -> ConnectionSlot | None:
-        """Move a connection to another user's quota, like `enter`. After `QuotaExceeded`, it counts against no
+        """Move a connection to the quota of the user `who`. If an idle connection must be closed to make room, return
+        that connection.
+
+        Raise `QuotaExceeded` if there is no room. The connection has then already been removed from its previous user's
         quota.
         """
         self.leave(seat)

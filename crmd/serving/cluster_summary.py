@@ -13,7 +13,10 @@ HISTORIES_MIN = 96_000
 
 
 def outline(request: AskOutline, document: Document, seen: Seen | None) -> Outline:
-    """Return the summary of a large cluster. `seen` holds the latest service states, if there are any yet."""
+    """Return the summary that the console shows for a large cluster instead of loading the full CIB.
+
+    `seen` holds the latest state of each service, which may not be known yet.
+    """
     if seen is None or _count(document, "nodes", "node") * _count(document, "resources", "primitive") < HISTORIES_MIN:
         return Outline(request.id, "")
     stamp = f"{document.version} {seen.state}"

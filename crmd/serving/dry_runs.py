@@ -26,7 +26,7 @@ class DryRun(msgspec.Struct, frozen=True):
     def is_small(self) -> bool:
         """Whether the dry run is cheap enough to perform in the event loop.
 
-        It never is if ACLs apply, because they can contain arbitrary XPath expressions.
+        The result is always False if ACLs apply to the user, because ACLs can contain expensive XPath expressions.
         """
         writes = self.request.writes
         requests = [each for write in writes for each in write.requests]

@@ -12,9 +12,10 @@ class FairSemaphore:
     """Shares a limited number of slots fairly between users. No request waits while a slot is available to it."""
 
     def __init__(self, at_once: int, *, of_one: int = 0, kept: int = 0) -> None:
-        """Create a semaphore with `at_once` slots, of which one user may hold `of_one` (0 for no limit).
+        """Create a semaphore that is shared fairly between users.
 
-        Trusted users have `kept` additional slots and no per-user limit.
+        `at_once` is the number of slots. `of_one` is the maximum that one user may hold, or 0 for no limit. `kept` is
+        the number of extra slots reserved for trusted users, who are also exempt from the per-user limit.
         """
         self._at_once = at_once
         self._of_one = of_one or at_once

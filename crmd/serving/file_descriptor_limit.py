@@ -14,7 +14,10 @@ OTHERS = 512
 
 
 def connections_that_fit(note: Callable[[Note], None], wanted: int = CONNECTIONS_MAX) -> int:
-    """Raise the soft file descriptor limit as far as needed and allowed, and return the resulting connection limit."""
+    """Raise the soft limit on open files to allow `wanted` client connections, as far as the hard limit permits.
+
+    Return the number of connections that can be supported.
+    """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     needed = wanted + OTHERS
     if soft == resource.RLIM_INFINITY or soft >= needed:
@@ -33,7 +36,11 @@ def connections_that_fit(note: Callable[[Note], None], wanted: int = CONNECTIONS
 
 
 def is_shortage(context: Mapping[str, object]) -> bool:
-    """Return whether asyncio failed to accept a connection for lack of descriptors or memory. It retries by itself."""
+    """Return whether an asyncio error means that a connection could not be accepted for lack of file descriptors or
+    memory.
+
+    Such an error is not fatal, because asyncio retries automatically.
+    """
     error = context.get("exception")
     short = isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
     return short and "socket" in context

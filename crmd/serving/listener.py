@@ -73,8 +73,9 @@ class ToolConnection(unix_sockets.Connection):
     async def refuse(self, rc: int, text: str, *, patient: bool) -> None:
         """Send an error to the client and close the connection.
 
-        With `patient`, first read the client's request, and reply with its ID. That avoids closing with unread data,
-        which would reset the connection before the client sees the error. Without `patient`, the reply has ID 0.
+        If `patient` is true, first read the client's request, and put its ID in the reply. This ensures that the client
+        sees the error, because closing a socket with unread data resets the connection. If `patient` is false, reply
+        immediately with request ID 0.
         """
         number = 0
         if patient:
@@ -118,12 +119,15 @@ class ToolClient:
 
     @property
     def recorded_user(self) -> str:
-        """The user to record as the author of a change. Unlike `user`, it also names root and hacluster."""
+        """The user name to record as the author of this client's CIB changes.
+
+        It is set even for root and hacluster, whose `user` attribute is empty because ACLs do not apply to them.
+        """
         return self.user or (self.asker.user if self.asker.user in EXEMPT else "")
 
     @property
     def is_crowded(self) -> bool:
-        """Whether the user's unread replies exceed the quota."""
+        """Whether the replies that this user's clients have not read yet exceed the user's quota."""
         return self.shares.crowded(self.seat)
 
     def send(self, reply: ClientReply) -> None:
@@ -191,7 +195,10 @@ class ClientAcceptor:
         return ToolClient(self._last, connection, seat, asker, self.shares, user)
 
     async def admit_machine(self, channel: MachineChannel, masked: MaskedCib) -> ToolClient | None:
-        """Admit a client on a remote node, like `admit`. All users there share that node's identity and quota."""
+        """Accept a connection from a tool on a remote node, or reject it and return None if it exceeds a quota.
+
+        All users on a remote node act under the node's identity and share one quota.
+        """
         node, shares, now = channel.machine, self._of_machines, asyncio.get_running_loop().time()
         seat = ConnectionSlot(f"machine {node}", False, now, unread=lambda: channel.queued_bytes, end=channel.abort)
         try:
@@ -224,7 +231,10 @@ class ClientAcceptor:
             raise
 
     def log_limited(self, client: ToolClient, note: Note, most: int) -> None:
-        """Log a record that a client can trigger at will, at most `most` times per minute."""
+        """Write a log record, but no more than `most` times per minute.
+
+        Use this for messages with which a client could otherwise flood the log.
+        """
         self._notes.log(f"{note.event} {client.seat.who}", note, most)
 
     async def _refuse(self, connection: ToolConnection, asker: Requester, text: str) -> None:
@@ -243,9 +253,10 @@ class ClientAcceptor:
         self._notes.log(f"connections {who}", Note("warning", "tool.no_room", told, asker.fields))
 
     async def _look_up(self, uid: int) -> tuple[str, str]:
-        """Return the user name and ACL identity for a UID, sharing one lookup between concurrent connections.
+        """Return the user name for a UID, and the `user:groups` string for its ACL checks. Concurrent connections from
+        the same UID share one lookup.
 
-        The result is cached for trusted users, whose groups are irrelevant.
+        The result is cached only for users who are exempt from ACLs, because changes to their groups have no effect.
         """
         if uid in self._known:
             return self._known[uid]

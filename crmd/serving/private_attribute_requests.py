@@ -45,7 +45,9 @@ class _Open:
 
 
 class PrivateRequests:
-    """The private attribute requests that are waiting for this node's join or for the DC's reply."""
+    """Tracks local clients' queries and updates of private node attributes while they wait, either for this node to
+    join a DC or for the DC to reply.
+    """
 
     def __init__(
         self,
@@ -115,9 +117,9 @@ class PrivateRequests:
             self._close(answer.number, answer.reply)
 
     def dampened(self, news: Dampened) -> None:
-        """Store a dampened attribute value that the DC has announced but not yet written.
+        """Store a node attribute value that the DC will write to the CIB once its dampening delay ends.
 
-        When the DC announces the end of the dampening delay, drop that attribute's stored values.
+        If the DC's message instead reports that the delay has ended, discard the stored values of that attribute.
         """
         if news.term != self._member.term:
             return
@@ -212,9 +214,9 @@ class PrivateRequests:
         return PrivateValues(0, values, waiting, tuple((node, name) for node, name, _ in gone))
 
     def _waiting(self) -> list[tuple[str, str, str]]:
-        """Return the attribute values that dampening has kept from being written to the CIB so far.
+        """Return the node attribute values that are not in the CIB yet because their dampening delay has not ended.
 
-        Values set on this node override those that the DC announced.
+        A value from a local client takes precedence over one that the DC announced.
         """
         told = self._dampened if self._dampened_in == self._member.term else {}
         latest = {(node, name): value for name, values in told.items() for node, value in values.items()}

@@ -79,7 +79,7 @@ class MachineChannel:
 
     @property
     def queued_bytes(self) -> int:
-        """The number of unsent bytes on the link, across all its channels."""
+        """The number of bytes waiting to be sent to the remote node, for all tools on that node together."""
         return self._link.queued_bytes
 
     async def drain(self) -> None:
@@ -120,7 +120,10 @@ class MachineChannels:
         self._open: dict[int, tuple[MachineChannel, asyncio.Task[None]]] = {}
 
     def receive(self, said: ToolBytes) -> None:
-        """Route a request to its channel, or close the channel if the payload is empty."""
+        """Deliver a request from a tool on the remote node to that tool's channel.
+
+        An empty payload means that the tool has disconnected, and closes the channel.
+        """
         number = said.channel
         if not said.payload:
             if number in self._open:

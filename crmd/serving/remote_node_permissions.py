@@ -54,7 +54,11 @@ _BUNDLES = finder("bundle")
 
 
 class _Forbidden(Exception):
-    """Raised for a forbidden request. The message completes the phrase "may not"."""
+    """Raised if a remote node may not make a request.
+
+    The exception text is a verb phrase that describes the forbidden action. It is inserted after the words "may not" in
+    the error message.
+    """
 
 
 def authorise_remote_request(
@@ -80,21 +84,27 @@ class _Caller:
     document: Document
 
     def node(self) -> str:
-        """Return the remote or bundle node from which the request comes.
+        """Return the name of the remote or bundle node that sent the request.
 
-        Raise `_Forbidden` if the caller claims to be in a bundle that is not on its host.
+        Raise `_Forbidden` if the request claims to come from a bundle node that does not run on the sending host.
         """
         if self.bundle:
             self._definition()
         return self.bundle or self.machine
 
     def is_near(self, node: str) -> bool:
-        """Return whether `node` is the caller's own node, its host, or another replica of its bundle."""
+        """Return whether `node` is the remote or bundle node that sent the request, that node's host, or another
+        replica of the same bundle.
+        """
         is_replica = bool(self.bundle) and _REPLICA.sub("", node) == self._definition().get("id") != node
         return is_replica or node in (self.machine, self.bundle)
 
     def has(self, resource: str) -> bool:
-        """Return whether a resource is in the caller's container, or has a history on the caller's remote node."""
+        """Return whether a resource belongs to the node that sent the request.
+
+        For a bundle node, the resource must be in its container. For a remote node, the resource must have an operation
+        history there.
+        """
         if self.bundle:
             return any(each.get("id") == resource for each in self._definition().iterchildren("primitive"))
         return resource in self._known_there()
@@ -160,9 +170,10 @@ def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
 
 
 def _replication(change: Request, asker: _Caller) -> Request:
-    """Validate a remote node's change to the cluster property that holds one of its resources' replication state.
+    """Validate a remote node's request to change a cluster property.
 
-    Return a new request built only from the validated parts, or raise `_Forbidden` or `CibError`.
+    A remote node may change only the property in which the agent of one of its own resources stores its replication
+    state. Return a new request built only from the validated values, or raise `_Forbidden` or `CibError`.
     """
     given = parse_input(change.xml, "the change")
     pairs = list(given.iter("nvpair"))

@@ -65,7 +65,10 @@ OPEN_MAX = 10_000
 
 
 class ToolWrite(msgspec.Struct, frozen=True, tag=True):
-    """Effect: write to the CIB for the client request with this number."""
+    """Asks the controller to write to the CIB on behalf of a client.
+
+    It carries the number of the client's request, so that the result can be returned to that client.
+    """
 
     number: int
     requests: tuple[CibRequest, ...]
@@ -100,9 +103,11 @@ class ToolRequests:
     ) -> None:
         """Create the tracker of local clients' requests.
 
-        Request numbers start from `incarnation`, because the DC may still answer requests from before this controller
-        restarted. `all_know` returns whether all members support a capability, and `has_heard` whether the DC has
-        reported the members' capabilities yet.
+        Request numbers start from `incarnation`, which is different each time the controller starts. A late reply from
+        the DC to a request from before a restart therefore cannot match a new request.
+
+        The callback `all_know` returns whether all members support a capability. The callback `has_heard` returns
+        whether the DC has reported the members' capabilities yet.
         """
         self._outbox = outbox
         self._me = me
@@ -234,8 +239,9 @@ class ToolRequests:
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
     def advance(self) -> None:
-        """Resend unanswered requests for work on other nodes, once the new DC has reported the members'
-        capabilities.
+        """Resend the unanswered requests to run a command or inspection on another node after the DC has changed.
+
+        They are held back until the new DC has reported which features the members support.
         """
         if self._node_tasks_due and self._dc and self._has_heard():
             self._node_tasks_due = False
@@ -244,9 +250,9 @@ class ToolRequests:
                     self._resend_node_task(number, entry.request, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
-        """Forward a change of ha.cf or authkeys to the DC.
+        """Forward a client's change of ha.cf or authkeys to the DC.
 
-        It needs quorum, so that partitions do not get different keys.
+        The change requires quorum, so that two partitions cannot end up with different authentication keys.
         """
         if not self._all_know(FILES):
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, *NOT_ALL))
@@ -292,9 +298,10 @@ class ToolRequests:
         return known_node_id(document, name) is not None or name in voteless_nodes(document)
 
     def waiting_attributes(self) -> list[tuple[str, str, str]]:
-        """Return the node, name and latest value of the pending local dampened updates.
+        """Return (node, name, value) for each attribute update from a local client that is still waiting for its
+        dampening delay.
 
-        An empty value is a deletion.
+        Only the latest value of each attribute is returned, and an empty value means deletion.
         """
         requests = (forward.request for forward in self._dampened.values())
         latest = {(each.node, each.name): each.value or "" for each in requests if isinstance(each, UpdateAttribute)}
@@ -305,9 +312,9 @@ class ToolRequests:
         return any(isinstance(each, UpdateAttribute) and (each.node, each.name) == (node, name) for each in waiting)
 
     def _may_wait(self, request: UpdateAttribute, user: str) -> bool:
-        """Return whether an update may be dampened.
+        """Return whether a node attribute update may be delayed by dampening.
 
-        Increments and updates that need an ACL check are written at once.
+        The result is False for an increment, and for an update that needs an ACL check.
         """
         counts = request.value is not None and (request.value.endswith("++") or "+=" in request.value)
         allowed = may_change_status(self._cib.document, Subject.of(user), request.node or self._me)
@@ -384,8 +391,10 @@ class ToolRequests:
         self._dc = ""
 
     def new_dc(self, dc: str) -> None:
-        """Handle a new DC: resend the unanswered requests that are safe to repeat, and fail those whose reply may be
-        lost.
+        """Handle the election of a new DC.
+
+        Resend the unanswered client requests that can be repeated automatically. Fail the other requests whose reply
+        may have been lost, so that the client can try again.
         """
         self._dc, self._node_tasks_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):

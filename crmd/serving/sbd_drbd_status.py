@@ -64,7 +64,10 @@ class DiskReader:
         return await self._output(program, "status", "--json") if self._module.exists() else b""
 
     async def _output(self, *words: str) -> bytes:
-        """Return a command's output, or nothing if it fails, times out or is still hung from an earlier call."""
+        """Run an SBD or DRBD status command and return its output.
+
+        There is no output if the command fails or times out, or if an earlier run of it is still hanging.
+        """
         if words in self._processes and self._processes[words].returncode is None:
             return b""
         nothing = asyncio.subprocess.DEVNULL

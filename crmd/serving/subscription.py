@@ -27,7 +27,10 @@ class LocalCib(Protocol):
         """Return whether ACLs restrict the user."""
 
     def part(self, user: str) -> Part | None:
-        """Return a summary of what an ACL-restricted user may write, or None if the user may read the whole CIB."""
+        """Return a summary of the objects that the user may write, for a user who may read only part of the CIB.
+
+        Return None if the user may read the whole CIB.
+        """
 
     def version(self) -> tuple[int, int, int]:
         """Version of the document."""
@@ -60,7 +63,10 @@ class ReadableCib:
         return self._replica.limits(self._user)
 
     def part(self) -> Part | None:
-        """Return a summary of what this ACL-restricted user may write, or None if the user may read the whole CIB."""
+        """Return a summary of the objects that the user may write, for a user who may read only part of the CIB.
+
+        Return None if the user may read the whole CIB.
+        """
         return self._replica.part(self._user) if self.is_part() else None
 
     def document(self) -> tuple[bytes, tuple[int, int, int]]:
@@ -69,7 +75,11 @@ class ReadableCib:
 
 
 class Subscription:
-    """One client's subscription. Applying its messages in order always yields a CIB that the cluster really had."""
+    """One client's subscription to CIB and cluster state changes.
+
+    A slow client may skip versions, but applying the messages in order always gives it a consistent CIB that existed in
+    the cluster.
+    """
 
     def __init__(
         self,
@@ -110,9 +120,10 @@ class Subscription:
             self._send(replace(state, id=self._number))
 
     def patched(self, patch: Callable[[], bytes], version: tuple[int, int, int]) -> None:
-        """Send a CIB patch, unless the subscriber has fallen behind in reading earlier messages.
+        """Send a CIB patch to the subscriber, unless it has fallen behind in reading earlier messages.
 
-        A patch could reveal hidden data, so a restricted user gets the whole filtered CIB after a short delay instead.
+        A user who is restricted by ACLs never receives patches, because they could reveal hidden data. That user
+        receives the whole filtered CIB after a short delay.
         """
         if not self._keeps_up():
             return

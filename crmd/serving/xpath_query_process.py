@@ -114,9 +114,9 @@ class QueryProcesses:
         return output, process.returncode
 
     async def _watch(self, pid: int, answering: asyncio.Task[tuple[bytes, bytes]], memory: int) -> str:
-        """Wait for the query process to answer.
+        """Wait for the query process to answer, while enforcing its CPU, memory and time limits.
 
-        Return the CPU, memory or time limit that it exceeded, or an empty string.
+        Return a description of the limit that it exceeded, or an empty string if it exceeded none.
         """
         end = asyncio.get_running_loop().time() + ELAPSED_S_MAX
         while not (await asyncio.wait((answering,), timeout=POLL_S))[0]:

@@ -17,13 +17,16 @@ def directive_sections() -> dict[str, list[DirectiveHelp]]:
 
 
 def directive_index() -> str:
-    """Return the description of the file format and the names of all directives."""
+    """Return the help overview for ha.cf: a description of its format and the names of all directives."""
     groups = [f"{title}: {', '.join(each.name for each in group)}" for title, group in directive_sections().items()]
     return wrapped("\n\n".join([FILE_FORMAT, *groups, "For details, run 'crm help ha.cf DIRECTIVE'."]), _WIDTH)
 
 
 def directive_page(name: str) -> str:
-    """Return the help page of a directive, or "" if there is none. Names are matched as in ha.cf."""
+    """Return the help page of an ha.cf directive, or "" if there is none.
+
+    Any spelling that ha.cf accepts is recognised.
+    """
     for each in DIRECTIVES:
         if each.name.replace("-", "_") == name.lower().replace("-", "_"):
             head = f"{each.name}: an ha.cf directive\n\nSyntax: {each.syntax}\nDefault: {each.default}"

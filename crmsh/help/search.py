@@ -44,10 +44,10 @@ class SearchEntry:
 
 
 def search(query: str, entries: Sequence[SearchEntry]) -> list[SearchEntry]:
-    """Return the matching entries, best first.
+    """Search the help entries and return the matches, best first.
 
-    A query of one or two terms must match completely. Of a longer query, half the terms are enough, because a pasted
-    message contains node and resource names that no page mentions.
+    If the query has one or two terms, an entry must contain all of them. If it has more, half are enough, because a
+    pasted error message contains node and resource names that no help page mentions.
     """
     terms = _terms(query)
     wanted = sorted(set(terms))
@@ -72,7 +72,10 @@ def search(query: str, entries: Sequence[SearchEntry]) -> list[SearchEntry]:
 
 
 def result_list(results: Sequence[SearchEntry]) -> str:
-    """Format results as commands that can be pasted, each below a comment with its title."""
+    """Format search results.
+
+    Each is shown as a comment with the page title, followed by the command that opens the page.
+    """
     return "\n\n".join(f"    # {shorten(entry.title, 110, placeholder=' …')}\n    {entry.command}" for entry in results)
 
 

@@ -55,20 +55,28 @@ def topics_text() -> str:
 
 
 def line_page(keyword: str) -> str:
-    """Return the description of a configuration object type, or "" if there is none."""
+    """Return the help page for a keyword that begins a configuration line, such as `primitive`, or "" if
+    there is none.
+    """
     name = SAME_PAGE.get(keyword, keyword)
     return _read("lines", name) if (DIRECTORY / "lines" / f"{name}.txt").exists() else ""
 
 
 @cache
 def command_details(level: str) -> dict[str, str]:
-    """Return the description and argument list of each command of a level. The top level's name is empty."""
+    """Return the description and argument list of each command in a crm shell level, such as `configure`.
+
+    Pass "" for the top level.
+    """
     _, *parts = re.split(r"^== (\S+)\n", _read("commands", level or "root"), flags=re.MULTILINE)
     return {name: text.strip("\n") for name, text in zip(parts[::2], parts[1::2], strict=True)}
 
 
 def message_entries() -> list[tuple[list[str], str]]:
-    """Return the entries of messages.txt, each as its message fragments and their explanation."""
+    """Parse messages.txt, the help file that explains messages.
+
+    For each entry, return the phrases that identify a message, and its explanation.
+    """
     entries = (entry.partition("\n ") for entry in _read(".", "messages").split("\n\n"))
     return [(fragments.splitlines(), dedent(f" {text}").strip()) for fragments, _, text in entries]
 

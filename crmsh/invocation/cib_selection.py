@@ -43,10 +43,10 @@ def open_backend(
 
 
 def reject_on_trial_copy(backend: Backend, what: str) -> None:
-    """Raise Failure if a command that affects real machines is used with a shadow CIB or a CIB file.
+    """Raise Failure if a command that affects real machines is used with a shadow CIB or a CIB file, where the user
+    expects only a trial.
 
-    A CIB file is allowed if no cluster is running on this machine, because the file is then not a scratch copy of a
-    live CIB.
+    As an exception, a CIB file is allowed if no cluster is running on this machine.
     """
     if backend.live:
         return

@@ -10,7 +10,7 @@ from msgspec import UNSET, Struct, UnsetType
 
 
 class Message(Struct, frozen=True):
-    """A message that the command also wrote to standard error."""
+    """A message in a command's JSON output. The same message is also written to standard error."""
 
     level: str
     """`error`, `warning` or `info`."""
@@ -20,7 +20,7 @@ class Message(Struct, frozen=True):
 
 
 class Outcome(Struct, frozen=True):
-    """The keys that are added to the document of every command."""
+    """The fields that every command's JSON output has in common: whether the command succeeded, and its messages."""
 
     ok: bool
     """Whether the command ran without an error. A check that finds a problem reports an error."""
@@ -35,7 +35,7 @@ def json_text(document: Struct) -> str:
 
 
 class JsonOutput:
-    """The keys and messages that a command has reported so far."""
+    """Collects a command's results and messages, so that they can be printed as one JSON object."""
 
     def __init__(self) -> None:
         self._keys: dict[str, object] = {}
@@ -54,6 +54,9 @@ class JsonOutput:
         self._messages.append(Message(level.lower(), text, details))
 
     def text(self, *, ok: bool) -> str:
-        """Return the complete object. It is ASCII, so that neither the locale nor an undecodable name can break it."""
+        """Return the command's complete JSON output.
+
+        Non-ASCII characters are escaped, so that printing works in any locale, even if a name contains invalid bytes.
+        """
         self.add(Outcome(ok, self._messages, UNSET if ok else "failed"))
         return json.dumps(self._keys, indent=2) + "\n"

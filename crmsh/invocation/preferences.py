@@ -133,9 +133,9 @@ def _lines(path: str) -> list[str]:
 
 
 def distrusted(path: str) -> str:
-    """Return a warning if other users can modify the file, otherwise "".
+    """Return a warning if other users can modify a preferences file, otherwise "".
 
-    Such a file is ignored because it names programs to run.
+    Such a file is ignored, because those users could use it to make crm run any program.
     """
     place = open_to_others(path)
     if not place:

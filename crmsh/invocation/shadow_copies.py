@@ -19,8 +19,9 @@ _BEGINNING = "shadow."
 def shadow_directory(environ: dict[str, str] | None = None) -> Path:
     """Return the directory of the user's shadow CIBs.
 
-    CIB_shadow_dir takes precedence. Root and users with write access use Pacemaker's directory, or a subdirectory of a
-    non-default state directory. Other users use ~/.cib, as with Pacemaker's tools and crmsh.
+    This is CIB_shadow_dir if that variable is set. Otherwise, root and users with write access use the system
+    directory, and other users use ~/.cib, as with Pacemaker's tools and crmsh. The system directory is the same as
+    Pacemaker's, unless a custom state directory is configured, in which case it lies below that directory.
     """
     env = dict(os.environ) if environ is None else environ
     if named := env.get(VARIABLE):
@@ -34,7 +35,10 @@ def shadow_directory(environ: dict[str, str] | None = None) -> Path:
 
 
 def shadow_path(name: str) -> Path:
-    """Return the path of a shadow CIB. A file created by an earlier release is used in its old location."""
+    """Return the path of a shadow CIB.
+
+    If an earlier release created the file in a different directory, return that path.
+    """
     path = shadow_directory() / f"{_BEGINNING}{name}"
     if (
         path.parent == PACEMAKER_SHADOW_DIRECTORY

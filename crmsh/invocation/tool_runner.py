@@ -237,13 +237,17 @@ is_shared = False
 
 
 class OwnProcessNeeded(BaseException):
-    """Raised, before any side effect, when a tool must run in a process attached to the caller's terminal."""
+    """Raised when a tool that runs in a pre-forked worker needs the user's terminal.
+
+    The tool has changed nothing yet, and must be run again in its own process.
+    """
 
 
 def need_own_process() -> None:
-    """Ensure that the tool runs in a process attached to the user's terminal.
+    """Raise OwnProcessNeeded if the tool runs in a pre-forked worker process, which is not attached to the user's
+    terminal.
 
-    Call this before using the terminal. In a pre-forked worker process, it raises OwnProcessNeeded.
+    Call this before using the terminal.
     """
     if is_shared:
         raise OwnProcessNeeded

@@ -115,7 +115,7 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
 
 
 def validate_resource(session: ShellSession, arguments: list[str]) -> None:
-    """Run validate-all on a resource, with the parameters in the working copy."""
+    """Run the agent's validate-all action on a resource's parameters, including uncommitted changes to them."""
     operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", os.uname().nodename)
     _report_result(session, "validate", operation, run_agent_locally(operation))
 

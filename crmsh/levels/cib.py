@@ -58,7 +58,7 @@ def _existing(session: ShellSession, name: str) -> Path:
 def _path_to_overwrite(session: ShellSession, name: str) -> Path:
     """Return the path of a shadow CIB that is about to be deleted or overwritten.
 
-    A dry run may do that only to its own temporary copies.
+    In a dry run, reject any shadow CIB other than the session's own temporary copies.
     """
     if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
         raise CommandError(f"--dry-run: the shadow CIB '{name}' was not changed")
@@ -94,7 +94,8 @@ def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False
 def new(session: ShellSession, arguments: list[str]) -> None:
     """Create a shadow CIB and switch to it.
 
-    An unnamed shadow CIB is deleted when the session ends, unless this is the session's only command.
+    If no name is given, the shadow CIB is temporary and is deleted when crm exits. However, a one-shot `crm cib new`
+    keeps it.
     """
     words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
     if len(words) > 1:
@@ -186,7 +187,9 @@ def diff(session: ShellSession, arguments: list[str]) -> None:
 
 
 def divergences(session: ShellSession, arguments: list[str]) -> None:
-    """List this node's conflicting copies: configurations superseded after a partition, and rejected manual edits."""
+    """List the configurations that this node saved but did not use: versions that were superseded after a network
+    partition, and manual edits that were rejected.
+    """
     try:
         kept = live_backend().client().divergences()
     except (BackendError, ClientError) as error:

@@ -64,7 +64,10 @@ def _copy(session: ShellSession) -> StatusCopy:
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Load the status from a file, a shadow CIB or the cluster, discarding any changes."""
+    """Load the CIB status section for simulations from a file, a shadow CIB or the cluster.
+
+    Earlier edits to the simulated status are discarded.
+    """
     origin = arguments[0]
     session.status = StatusCopy(origin, _place(session, origin).read())
     for warning in session.status.warnings:
@@ -79,7 +82,11 @@ def _place(session: ShellSession, name: str) -> Backend:
 
 
 def save(session: ShellSession, arguments: list[str]) -> None:
-    """Save the status to a file. An existing file keeps its configuration; a new file gets the working copy's."""
+    """Save the simulated status to a CIB file.
+
+    In an existing file, only the status section is replaced. A new file also gets the configuration that is being
+    edited.
+    """
     status = _copy(session)
     name = arguments[0] if arguments else status.origin
     target = _place(session, name)

@@ -164,10 +164,10 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None:
-    """Start, stop or restart nodes together with Corosync.
+    """Start, stop or restart both Pacekeeper and Corosync on `nodes`.
 
-    Corosync stops only after Pacekeeper has stopped on all these nodes, because a node that is still stopping may need
-    the votes.
+    Corosync is stopped only after Pacekeeper has stopped on all of them, because a node that is still stopping may need
+    the other nodes' votes for quorum.
     """
     remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
@@ -184,9 +184,10 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
 
 
 def _serialized(name: str, command: Run, only_with: str = "") -> Run:
-    """Wrap a command that changes the members' files in a lock, so that it cannot run while a node is being added.
+    """Wrap a command so that it holds the cluster's membership lock while it runs.
 
-    If `only_with` is set, the lock is taken only when that argument is present.
+    This keeps it from changing configuration files while a node is being added. If `only_with` is set, the lock is
+    taken only when the command's arguments include that word.
     """
 
     def run(session: ShellSession, arguments: list[str]) -> None:

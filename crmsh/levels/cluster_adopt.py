@@ -115,10 +115,10 @@ def _transfer_tickets(session: ShellSession, left: Document) -> None:
 
 
 def _wait_for_configuration(session: ShellSession) -> None:
-    """Wait until this newly migrated node has a DC.
+    """Wait until this node has a DC after its migration from Pacemaker.
 
-    Otherwise the next node to migrate might not find this one in the Corosync process group, and would import its own
-    configuration.
+    If the next node were migrated sooner, it might not see that Pacekeeper already runs here, and would import the
+    Pacemaker configuration a second time.
     """
     until = time.monotonic() + _JOINS_S_MAX
     while not session.backend.client().state().dc:
@@ -199,7 +199,10 @@ def _roll_back(session: ShellSession) -> None:
 
 
 def _check_rollback(session: ShellSession, outcome: str) -> Status:
-    """Return this node's status, or raise CommandError if a rollback is not safe."""
+    """Check that this node can safely be rolled back to Pacemaker, and return its status.
+
+    Raise CommandError if it cannot.
+    """
     ours = Document.from_bytes(session.backend.read())
     status = run_step(lambda: ask_status(NodeDirectories.from_environment()))
     against = run_step(

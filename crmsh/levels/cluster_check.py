@@ -78,7 +78,9 @@ def check(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
-    """Convert the findings of the checks shared with `crm cluster join` into output lines for `crm cluster check`."""
+    """Convert problems found by the preflight checks of `crm cluster join` into output lines for `crm cluster
+    check`.
+    """
     return tuple(
         Line(WRONG if each.refuses else RISK, each.text, Remedy("", (), each.remedy) if each.remedy else None)
         for each in problems
@@ -86,9 +88,9 @@ def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
 
 
 def _address_pairs(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
-    """Pair each local interface with the other members' addresses in the same network.
+    """Pair each local interface with the other members' addresses in the same subnet.
 
-    Every interface is in the link-local network, so link-local addresses are paired by link name.
+    Link-local addresses all share one subnet, so they are matched by the name of the cluster link instead.
     """
     here = list(interfaces())
     named = {link.name for link in own.all_links} if own is not None else set()

@@ -117,9 +117,9 @@ def _is_confirmed(session: ShellSession, node: str) -> bool:
 
 
 def _require_same_prediction(agreed: Plan, now: Plan) -> Plan:
-    """Return the live drill's updated plan.
+    """Check that the predicted effects of a live failure drill are still those that the user confirmed.
 
-    Raise CommandError if its predicted effects changed while the user was being asked to confirm them.
+    Return the current plan `now` if they are, otherwise raise CommandError.
     """
     then, later = (
         {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)

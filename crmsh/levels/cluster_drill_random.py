@@ -108,9 +108,10 @@ def _request(session: ShellSession, hours: float, seed: int) -> Request:
 
 
 def _history(session: ShellSession) -> Evidence:
-    """Return the cluster's recorded timings for the live CIB or a shadow CIB.
+    """Return the timings recorded by the running cluster, for use in the simulation.
 
-    A CIB file may belong to another cluster, so it gets none.
+    If the session works on a CIB file rather than the live CIB or a shadow CIB, return no timings, because the file may
+    describe another cluster.
     """
     if session.backend.live:
         return gather(session.backend)

@@ -56,7 +56,7 @@ _POLL_S = 0.5
 
 @with_confirmation_flags
 def engine(session: ShellSession, arguments: list[str]) -> None:
-    """Print the current cluster stack, or switch all nodes to the other one."""
+    """Print the cluster stack in use (native or Corosync), or switch all nodes to the other stack."""
     require_live_cib(session)
     reject_on_remote_node("engine")
     directories, status = NodeDirectories.from_environment(), _status()
@@ -92,8 +92,8 @@ def _status() -> Status | None:
 
 
 def _marked_nodes(document: Document) -> set[str]:
-    """Return the nodes that the CIB records as switching to the other cluster stack and that have not
-    rejoined since.
+    """Return the nodes that, according to the CIB, began to switch cluster stack (native or Corosync) and have not yet
+    rejoined.
     """
     return {node.uname for node in nodes(document) if ENGINE in from_text(node.attributes.get(OTHER_MANAGER, ""))}
 
@@ -233,9 +233,9 @@ def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"")
 def _resume_change(
     session: ShellSession, wanted: Engine, status: Status | None, document: Document, directories: NodeDirectories
 ) -> None:
-    """Resume an interrupted cluster stack change by switching the nodes of this partition to the stack `wanted`.
+    """Resume an interrupted change of the cluster stack (native or Corosync).
 
-    The other nodes are unreachable.
+    Only the nodes in this node's partition are switched to `wanted`, because the others cannot be reached.
     """
     members = status.view.members if status and status.view else ()
     here = [member.name for member in members] or [os.uname().nodename]
@@ -351,7 +351,10 @@ def _run_step(session: ShellSession, step: str, wanted: Engine, directories: Nod
 
 
 def _spawn_switch(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:
-    """Start the `switch` step in a process that outlives the node's daemons and the user's login session."""
+    """Start a detached process that switches this node to the cluster stack `wanted`.
+
+    The process keeps running when the node's daemons stop or the user logs out.
+    """
     with (directories.log / cluster_stack_switch.LOG).open("wb") as log:
         command = [str(own_program()), *_COMMAND[1:], wanted, _STEP, "switch"]
         return subprocess.Popen(

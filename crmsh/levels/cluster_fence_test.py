@@ -64,7 +64,10 @@ def _unverified(found: FencingTest) -> list[str]:
 
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
-    """Fence the target node, unless that would have effects beyond a failover of its resources."""
+    """Test fencing by rebooting `target`.
+
+    Refuse if the reboot would cause more disruption than a failover of that node's resources.
+    """
     loss = loss_of(session.backend.read(), target)
     against = list(loss.unwanted)
     if target == own_name(session.backend):

@@ -21,7 +21,7 @@ from manage.cib_backend import Backend, BackendError
 
 
 class MachineSetup(Struct, frozen=True):
-    """This machine's relation to a cluster."""
+    """Whether this machine is set up as part of a cluster and, if so, the cluster's name, nodes and quorum state."""
 
     node: str
     """The host name."""
@@ -40,7 +40,7 @@ class MachineSetup(Struct, frozen=True):
 
 
 def info(session: ShellSession, _: list[str]) -> None:
-    """Print this machine's relation to a cluster."""
+    """Print whether this machine belongs to a cluster, and its state in that cluster."""
     require_live_cib(session)
     setup = machine_setup(session.backend)
     rows = {
@@ -57,7 +57,10 @@ def info(session: ShellSession, _: list[str]) -> None:
 
 
 def machine_setup(backend: Backend) -> MachineSetup:
-    """Return this machine's state, from its controller if that is running and otherwise from its files."""
+    """Return whether and how this machine is set up as a cluster node.
+
+    Query the controller if it is running, otherwise read the configuration files.
+    """
     directories, here = NodeDirectories.from_environment(), os.uname().nodename
     if directories.state.exists() and not os.access(directories.state, os.W_OK):
         raise CommandError(f"cannot examine {directories.state}: run the command as root", rc=exit_codes.NO_PERMISSION)

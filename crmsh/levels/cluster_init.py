@@ -86,7 +86,11 @@ def init(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _keep_existing(session: ShellSession, wishes: _InitOptions, entrance: JoinFiles) -> bool:
-    """Accept the cluster that this machine already belongs to. Return False if a cluster must be created."""
+    """Handle `crm cluster init` on a machine that already has a cluster.
+
+    Check that the cluster matches the options, and finish or roll back an interrupted setup. Return True if nothing
+    remains to be done, or False if the caller must create a cluster.
+    """
     setup = machine_setup(session.backend)
     # An interrupted setup that got this far may have been in use ever since, so it must not be rolled back.
     if setup.interrupted and not (setup.cluster or len(setup.nodes) > 1):

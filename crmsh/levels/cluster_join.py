@@ -84,7 +84,10 @@ def add(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
-    """Distribute the certificates for remote nodes to all members, because any of them may run the connection."""
+    """Copy the TLS certificates for connecting to remote nodes to all cluster members.
+
+    Any member may later run a remote node's connection resource.
+    """
     refuse_earlier_versions(session.backend)
     document, members = session.backend.parsed(), session.backend.client().state().members
     check_remote_name(document, name, guest=kind == "guest")
@@ -127,7 +130,10 @@ def print_invitation(session: ShellSession, address: str, minutes: int, name: st
 
 
 def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence: str) -> None:
-    """Print preflight findings as warnings. Raise CommandError for blocking findings, unless forced."""
+    """Report the problems found by preflight checks.
+
+    Blocking problems raise CommandError unless -F was given. All other problems are printed as warnings.
+    """
     refusing = []
     for finding in found:
         line = f"{finding.text}{f': {finding.remedy}' if finding.remedy else ''}"
@@ -195,7 +201,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
 
 @with_confirmation_flags
 def join(session: ShellSession, arguments: list[str]) -> None:
-    """Join this machine to the cluster that issued the token."""
+    """Add this machine to an existing cluster, using a join token printed by `crm cluster add`."""
     require_live_cib(session)
     options = parse(_JOIN_OPTIONS, arguments)
     where, token = _read_invitation(session, options)
@@ -245,7 +251,10 @@ def join(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str, int], JoinToken]:
-    """Return the inviting node's endpoint and the token. An address argument overrides the one in a token file."""
+    """Return the address and port of the node that invited this machine to join, and the join token.
+
+    An address on the command line overrides the address in a token file.
+    """
     words = options.words
     if len(words) not in ((0, 1) if options.has("token_file") else (2,)):
         raise CommandError(
@@ -265,7 +274,7 @@ def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str,
 
 
 def _require_membership(session: ShellSession, where: tuple[str, int], token: JoinToken) -> None:
-    """Raise CommandError unless this machine belongs to the cluster that issued the token."""
+    """Raise CommandError unless this machine already belongs to the cluster that issued the join token."""
     directories, setup = NodeDirectories.from_environment(), machine_setup(session.backend)
     if is_used_token(directories, token) and (setup.state == "remote" or setup.node in setup.nodes):
         return
@@ -281,7 +290,11 @@ def _require_membership(session: ShellSession, where: tuple[str, int], token: Jo
 
 @contextmanager
 def _connected(where: tuple[str, int], token: JoinToken, nothing: str) -> Iterator[InviterConnection]:
-    """Connect to the inviting node, and convert protocol errors to a CommandError that begins with `nothing`."""
+    """Connect to the node that issued the join token, for the duration of a `with` block.
+
+    Connection and protocol errors are raised as CommandError. The argument `nothing` is the prefix for the error
+    message.
+    """
     try:
         with clean_exit_on_signal(), connect(*where, token) as inviting:
             yield inviting
@@ -302,9 +315,10 @@ def _connected(where: tuple[str, int], token: JoinToken, nothing: str) -> Iterat
 
 
 def corosync_conflicts(engine: Engine) -> list[Finding]:
-    """Return the conflicts between a local Corosync installation and the chosen cluster stack.
+    """Return the conflicts between a local Corosync installation and the cluster stack `engine`.
 
-    The Corosync package starts the daemon with a default configuration, which is no conflict for the Corosync stack.
+    If `engine` is Corosync, a daemon that only runs with the package's default configuration does not count as a
+    conflict.
     """
     if engine == "corosync" and corosync_join.foreign_conf() is None:
         return []
@@ -324,9 +338,10 @@ def confirm_corosync_files(session: ShellSession) -> None:
 
 
 def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
-    """Return the problems that prevent this machine from joining as a remote node.
+    """Check that the invitation is for this machine's node type (cluster node or remote node), and raise CommandError
+    if not.
 
-    Raise CommandError if a full cluster node was invited as a remote node, or a remote node as a full one.
+    For a remote node, return any other problems that prevent the join.
     """
     directories = NodeDirectories.from_environment()
     if offer is None:

@@ -16,7 +16,7 @@ Result = TypeVar("Result")
 
 
 def run_step(step: Callable[[], Result]) -> Result:
-    """Run a step and return its result, converting a Failure into a CommandError."""
+    """Run one step of a migration and return its result. A Failure is raised again as CommandError."""
     try:
         return step()
     except Failure as failure:

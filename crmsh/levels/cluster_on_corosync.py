@@ -58,7 +58,7 @@ def address(session: ShellSession, old: str, new: str) -> None:
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
-    """Print the token timeout, or set it on all nodes."""
+    """Print Corosync's token timeout, or set it on all nodes."""
     match arguments:
         case []:
             _print_timeouts(session, Rollout(session.backend.client()))

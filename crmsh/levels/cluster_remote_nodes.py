@@ -101,7 +101,10 @@ def leave(session: ShellSession) -> None:
 
 
 def remove_remote_node(session: ShellSession, name: str, force: bool) -> None:
-    """Remove an idle remote node from the configuration and status, which revokes its certificate."""
+    """Remove a remote node that runs no resources from the CIB's configuration and status.
+
+    The cluster then no longer accepts the node's certificate.
+    """
     known = remote_nodes(session.backend.parsed()).get(name)
     if known is not None and not known.launcher and session.backend.live and not session.dry_run:
         # Stop the connection while it is still configured, so that the node disconnects cleanly and is not fenced.
@@ -133,8 +136,8 @@ def _stop_connection(copy: WorkingCopy, name: str) -> None:
 def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
     """Remove a remote node's connection resource from the configuration.
 
-    For a guest node, remove the guest attributes from `launcher`, the resource that runs it. That resource keeps
-    running.
+    For a guest node, `launcher` is the resource that runs the guest, such as a virtual machine. It keeps running, and
+    only the attributes that make it a guest node are removed.
     """
     if not launcher:
         remove_object(copy, find_resource(copy, name), force=True)

@@ -15,9 +15,10 @@ from manage.cib_backend import BackendError
 
 
 def check(session: ShellSession, nodes: Sequence[str]) -> bool:
-    """Raise CommandError if restarting `nodes` (default: this node) would lose membership, quorum or fencing.
+    """Check that `nodes` (default: this node) can be restarted without losing membership, quorum or fencing.
 
-    Return False if the cluster cannot be reached from here, so that the nodes have to check for themselves.
+    Return True if they can, and raise CommandError if not. Return False if the cluster is unreachable from here; the
+    check must then be run on each of those nodes.
     """
     own, on_corosync = os.uname().nodename, local_corosync.is_engine()
     names = [own if is_local_node(name) else name for name in nodes] or [own]

@@ -62,7 +62,7 @@ class Quit(Exception):
 
 
 class Completion(Struct, frozen=True):
-    """A completion candidate and its description."""
+    """A word offered by tab completion, with its description."""
 
     text: str
     help: str = ""
@@ -74,10 +74,11 @@ Run = Callable[["ShellSession", list[str]], None]
 
 
 class Command(Struct, frozen=True):
-    """A shell command. Its detailed help is in crmsh/help/commands.
+    """The definition of a crm shell command.
 
-    `arguments` gives the completion source of each argument: a key of `completion.SOURCES`, or literal words separated
-    by `|`. With `repeat`, the last source applies to all further arguments.
+    Its detailed help is in crmsh/help/commands. `arguments` specifies what tab completion offers for each argument:
+    either a key of `completion.SOURCES`, or literal words separated by `|`. With `repeat`, the last entry also applies
+    to all further arguments.
     """
 
     name: str
@@ -276,7 +277,10 @@ class ShellSession(Struct, eq=False):
         )
 
     def apply_options(self, words: list[str]) -> None:
-        """Apply the trailing options listed in `CHANGE_OPTIONS` to the session."""
+        """Apply options that follow a command's arguments to the session.
+
+        `CHANGE_OPTIONS` lists the options that are allowed there.
+        """
         self.agree = self.agree or any(word in YES for word in words)
         self.dry_run = self.dry_run or any(word in DRY_RUN_OPTIONS for word in words)
         self.silent = self.silent or any(word in SILENT for word in words)
@@ -313,11 +317,11 @@ class ShellSession(Struct, eq=False):
 
     @property
     def has_copy(self) -> bool:
-        """True once the configuration was read."""
+        """Whether the session has already loaded its editable copy of the configuration."""
         return self._copy is not None
 
     def print_notices(self) -> None:
-        """Print and clear the working copy's notices about side effects of a change."""
+        """Print the queued messages about side effects of configuration edits, and clear the queue."""
         notices = self.copy.notices
         for notice in notices:
             self.info(notice)

@@ -15,7 +15,9 @@ EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?
 
 
 class FoundCommand(Struct, frozen=True):
-    """The level, command or object type that the first words of a line resolve to."""
+    """The result of looking up the first words of a crm command line: a shell level, a command or a configuration
+    object type.
+    """
 
     level: Level
     command: Command | None = None
@@ -29,13 +31,18 @@ class FoundCommand(Struct, frozen=True):
     """Whether the word at `place` is not a command, level or object keyword."""
 
     def object_words(self, words: list[Word]) -> list[Word]:
-        """Return the words of the object definition, with its keyword unabbreviated."""
+        """Return the words of a line that define a configuration object.
+
+        An abbreviated keyword is expanded, for example to `primitive`.
+        """
         first, *others = words[self.place :]
         return [Word(self.keyword, first.start, first.end), *others]
 
 
 def find(level: Level, words: Sequence[str]) -> FoundCommand:
-    """Resolve the words of a line, starting at `level`."""
+    """Find the sublevel, command or configuration object type that a command line names, starting at the shell level
+    `level`.
+    """
     for place, word in enumerate(words):
         if word in EVERYWHERE and not (level.is_object and level.is_object(word)):
             return FoundCommand(level, place=place, everywhere=word)
@@ -72,7 +79,10 @@ def resolve_name(level: Level, word: str) -> str:
 
 
 def expand_keyword(level: Level, word: str) -> str:
-    """Return the object keyword that `word` uniquely abbreviates, or "" if there is none or a command matches."""
+    """Expand an abbreviated configuration keyword, such as `prim` for `primitive`.
+
+    Return "" if `word` is unknown, is ambiguous, or names a command.
+    """
     if level.is_object is None or not word or resolve_name(level, word):
         return ""
     found = [known for known in KEYWORDS if known.startswith(word)]

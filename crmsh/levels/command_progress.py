@@ -23,10 +23,11 @@ BRIEF_WAIT_MS = 2000
 
 @contextmanager
 def reporting_outcome(session: ShellSession, *, acts: bool) -> Iterator[None]:
-    """Report how the cluster reacts to the command in the `with` block: fully with -w, or briefly on a terminal.
+    """Print how the cluster reacts to the command that runs in the `with` block.
 
-    Set `acts` for a command that requests an action. An operation that fails during the wait then raises CommandError.
-    Without `acts`, the command is a configuration change, which counts as successful whatever its effects.
+    With -w, wait until the cluster is idle and print the full outcome. Set `acts` if the command requests an action
+    rather than just editing the configuration. A failed operation during the wait then raises CommandError, and a
+    terminal user gets a brief report even without -w.
     """
     is_seen = acts and (session.interactive or session.err_stream.isatty())
     before = None
@@ -57,7 +58,7 @@ def _report_briefly(session: ShellSession, before: StateBeforeChange) -> None:
 
 
 def report_outcome(session: ShellSession, before: StateBeforeChange) -> bool:
-    """Print what has happened since `before`, and return whether anything failed."""
+    """Print what the cluster has done since the state `before` was captured, and return whether anything failed."""
     came = outcome(session.backend, before)
     for sentence in (*came.mishaps, *came.unserved):
         session.warning(sentence)
@@ -67,7 +68,10 @@ def report_outcome(session: ShellSession, before: StateBeforeChange) -> bool:
 
 
 def print_unless_failure(session: ShellSession, told: RestartProgress) -> None:
-    """Print a progress event. Failures are skipped, because they are reported with the outcome."""
+    """Print a progress message about the cluster's actions, unless it reports a failure.
+
+    Failures are printed in the final summary instead.
+    """
     if not isinstance(told, OperationFailed):
         session.info(told.text)
 

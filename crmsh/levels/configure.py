@@ -39,7 +39,10 @@ else:
 
 
 def enter_line(session: ShellSession, line: str, words: list[Word] | None = None) -> None:
-    """Add an object definition or a comment to the working copy. Pass `words` if the line is already split."""
+    """Add one line of crm syntax (an object definition or a comment) to the configuration being edited.
+
+    Pass `words` if the line is already split into words.
+    """
     if line.startswith("resource"):
         _check_resource_keyword(session, line)
     session.copy.enter(line, words)
@@ -139,7 +142,10 @@ def refresh(session: ShellSession, arguments: list[str]) -> None:
 
 
 def leave(session: ShellSession) -> None:
-    """Commit or discard pending changes on leaving the level. A rejected commit is retried only interactively."""
+    """Commit or discard pending changes when the user leaves the `configure` level.
+
+    If an earlier commit was rejected, only an interactive session tries again.
+    """
     refused = session.has_copy and session.copy.was_refused and not session.interactive
     if not session.has_copy or not session.copy.changed or refused:
         session.drop_copy()

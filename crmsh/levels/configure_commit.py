@@ -43,15 +43,16 @@ def warn_about_parameters(session: ShellSession, line: str) -> None:
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
-    """Check the working copy."""
+    """Check the configuration being edited for errors and warnings."""
     if report_problems(session):
         raise CommandError("the configuration has errors")
 
 
 def report_problems(session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None) -> bool:
-    """Print the working copy's errors and warnings, and return whether there are errors.
+    """Print the errors and warnings in the configuration being edited, and return whether there are errors.
 
-    With `since_base`, errors that predate the pending changes become warnings, and older warnings are omitted.
+    With `since_base`, problems that existed before the pending changes are downgraded: errors are printed as warnings,
+    and warnings are omitted.
     """
     asks_agents = not since_base or session.backend.live or session.interactive
     found = find_problems(session, copy or session.copy, since_base=since_base, asks_agents=asks_agents)
@@ -82,7 +83,7 @@ _PENDING = ": the changes are still pending ('refresh' discards them)"
 
 
 def commit(session: ShellSession, arguments: list[str]) -> None:
-    """Write the working copy as one change."""
+    """Commit all pending configuration changes to the CIB in one atomic write."""
     force = session.force or "force" in arguments
     if not session.copy.changed:
         session.info("nothing changed, nothing to commit")
@@ -120,7 +121,7 @@ def write_copy(session: ShellSession, force: bool) -> None:
 def _confirm_removed_resources(session: ShellSession, force: bool) -> bool:
     """Ask for confirmation if the commit removes running resources.
 
-    Return whether a confirmation was needed and given, or raise CommandError if it is declined.
+    Return True if the user confirmed, or False if no confirmation was needed. Raise CommandError if the user declines.
     """
     copy = session.copy
     names = stopped_by(copy, session.backend)

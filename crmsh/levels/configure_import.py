@@ -39,7 +39,10 @@ class ImportNotes(Struct, frozen=True):
 
 
 def import_files(session: ShellSession, arguments: list[str]) -> None:
-    """Print the converted configuration, ask for confirmation on a terminal, and commit it atomically."""
+    """Convert other cluster software's configuration files, print the result and commit it atomically.
+
+    On a terminal, ask for confirmation first.
+    """
     if session.has_copy and session.copy.changed:
         raise CommandError("cannot import while changes are pending: run 'commit' or 'refresh' first")
     sources = [_source(word) for word in arguments]

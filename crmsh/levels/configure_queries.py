@@ -42,7 +42,7 @@ def show_changes(session: ShellSession, arguments: list[str]) -> None:
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
-    """Explain where the scheduler would place a resource with the working copy."""
+    """Explain where the scheduler would place a resource if the pending configuration changes were committed."""
     found = placement_of(session.copy.document, *arguments)
     session.report(found, "\n".join(found.lines))
 
@@ -93,7 +93,7 @@ def default_timeouts(session: ShellSession, arguments: list[str]) -> None:
 
 
 def operations(session: ShellSession, arguments: list[str]) -> None:
-    """Print the effective settings of each operation and their source."""
+    """Print the effective settings of each resource operation, and where each value is defined."""
     found = {name: operation_timeouts(session.copy, name) for name in arguments or session.copy.names("primitive")}
     lines = [
         line for name, timeouts in found.items() for line in (f"{name}:", *(f"  {each.line}" for each in timeouts))
@@ -102,7 +102,7 @@ def operations(session: ShellSession, arguments: list[str]) -> None:
 
 
 def graph(session: ShellSession, arguments: list[str]) -> None:
-    """Draw the dependencies, or print them for Graphviz."""
+    """Draw the dependencies between resources, or print them in Graphviz format."""
     if not arguments:
         raise CommandError("usage: graph dot [FILE [svg|png|…]]")
     if arguments[0] != "dot":

@@ -31,7 +31,11 @@ _SERVER_MODULE = "console.loopback_server"
 
 
 def console(session: ShellSession, arguments: list[str]) -> None:
-    """Manage this node's console service, or serve a file on the loopback address until Ctrl-C."""
+    """Run a subcommand that manages this node's web console.
+
+    If given a CIB file, shadow CIB or report instead, show it in a temporary web console on the loopback address until
+    Ctrl-C.
+    """
     name, *rest = arguments
     if rest and name not in _TAKES_MORE:
         raise CommandError(

@@ -143,7 +143,10 @@ def _show(session: ShellSession, users: RemoteUsers) -> None:
 
 
 def _find_token(users: RemoteUsers, name: str) -> str:
-    """Return the token digest that starts with `name`. Raise CommandError unless exactly one matches."""
+    """Return the stored hash of an API token, given a prefix `name` of that hash.
+
+    Raise CommandError unless exactly one token matches.
+    """
     found = [digest for digest in users.tokens if digest.startswith(name.lower())]
     if len(found) != 1:
         what = "more than one token begins" if found else "no token begins"
@@ -165,7 +168,9 @@ def _day(at: int) -> str:
 
 
 def certificate(session: ShellSession, arguments: list[str]) -> None:
-    """Validate and install a TLS certificate, or revert to the generated one."""
+    """Validate and install a TLS certificate for the web console, or revert to the automatically generated
+    certificate.
+    """
     names, options = _names_and_options(arguments, ("--remove",), (), _CERTIFICATE_USAGE)
     place = NodeDirectories.from_environment().config / OWN
     if len(names) + len(options) != 1:
@@ -248,7 +253,11 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _service_options(ports: Sequence[str], options: Mapping[str, str]) -> str:
-    """Return the options for `pacekeeper console`, or "" to keep the current ones. Raise CommandError if invalid."""
+    """Return the command-line options with which to start the web console service, or "" if its current options are to
+    be kept.
+
+    Raise CommandError if an option is invalid.
+    """
     try:
         if "--behind" in options:
             ip_address(options["--behind"])

@@ -66,7 +66,11 @@ class StackStatus(Struct, frozen=True):
 
 
 def _on_corosync(run: Run, without: Run | None = None) -> Run:
-    """Wrap a command that needs the Corosync stack. With the native stack, run `without` or raise CommandError."""
+    """Wrap a command that needs Corosync.
+
+    If the cluster uses the native stack instead, the wrapper calls the fallback command `without`, or raises
+    CommandError if there is no fallback.
+    """
 
     @wraps(run)
     def checked(session: ShellSession, arguments: list[str]) -> None:
@@ -83,9 +87,10 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
 
 
 def _get_native(session: ShellSession, arguments: list[str]) -> None:
-    """Implement `crm corosync get` on the native stack, using the emulated corosync-cmapctl keys.
+    """Implement `crm corosync get` when the cluster runs without Corosync, by printing emulated corosync-cmapctl
+    values.
 
-    Node indexes in those keys are ignored.
+    List indexes are omitted from the key, so `nodelist.node.name` matches every node's name.
     """
     values = corosync_cmapctl.values_of(query_stack()).items()
     found = [each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]]

@@ -89,7 +89,11 @@ def _run(session: ShellSession, line: str) -> None:
 
 
 def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
-    """Run a line. If it ends with a level name, stay in that level; otherwise return to the current level."""
+    """Run one crm command line.
+
+    If the line only names levels, such as `configure`, the shell stays in the last of them. Otherwise the shell returns
+    to the level where it started.
+    """
     entered: list[Level] = []
     path_before = list(session.path)
     try:
@@ -138,7 +142,10 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
 
 
 def _return_to(session: ShellSession, path: list[Level], entered: list[Level]) -> None:
-    """Leave the levels that a one-line command entered, innermost first."""
+    """Leave the shell levels that were entered only to run one command, such as `configure` in `configure show`.
+
+    The innermost level is left first.
+    """
     if entered and session.path[: len(path)] == path:
         try:
             for level in reversed(entered):
@@ -183,7 +190,10 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
 
 
 def _full_name(session: ShellSession, level: Level, name: str) -> str:
-    """Return the full name of a command or level, reporting an abbreviation. Raise CommandError if it is unknown."""
+    """Expand a possibly abbreviated command or level name, and tell the user how it was expanded.
+
+    Raise CommandError if the name is unknown, or is abbreviated in a script.
+    """
     aliases = [alias for command in level.commands.values() for alias in command.aliases]
     names = [*level.below, *level.commands]
     found = resolve_name(level, name)
@@ -205,7 +215,10 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
 
 
 def _location_hint(level: Level, name: str) -> str:
-    """Return a hint if the command exists at the top level or in a sublevel, otherwise ""."""
+    """For a command that is unknown at this shell level, return a hint that names the level where it exists.
+
+    Return "" if neither the top level nor a sublevel has it.
+    """
     if name in ROOT.below or name in ROOT.commands:
         return "; it is a top-level command: run 'cd /' first"
     found = [below for below in level.below if _has(level_below(level, below), name)]
@@ -278,7 +291,10 @@ _SAME = {"cluster.geo_join": "cluster.geo_init"}
 
 
 def alternative_for(name: str) -> str:
-    """Return the alternative to an unsupported `LEVEL.COMMAND`, or "" if there is none."""
+    """Return advice on what to use instead of an unsupported command, named as `LEVEL.COMMAND`.
+
+    Return "" if there is no advice.
+    """
     name = name.replace("-", "_")
     return OTHER_WAYS.get(_SAME.get(name, name), "")
 

@@ -37,9 +37,10 @@ _WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount 
 
 
 def has_side_effects(level: str, command: Command) -> bool:
-    """Return whether a command is listed as changing files, controlling services, running agents or writing the CIB.
+    """Return whether a command changes files, controls services, runs agents or writes the CIB, according to this
+    module's tables.
 
-    Such a command accepts --dry-run even if its definition does not set `Command.changes`.
+    Such a command always accepts --dry-run, regardless of its `Command.changes` flag.
     """
     return any(command.name in table.get(level, "").split() for table in (_ON_MACHINES, _WRITING))
 

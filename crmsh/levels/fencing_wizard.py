@@ -98,7 +98,10 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
-    """Return the nodes that no enabled device can fence. A device without a host list is queried."""
+    """Return the nodes that no enabled fence device can fence.
+
+    If a device has no configured host list, run its agent to find out which nodes it can fence.
+    """
     fencing = devices_of(session.copy.document, concurrent=True)
 
     def has_device(node: str) -> bool:

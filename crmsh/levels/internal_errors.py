@@ -31,7 +31,10 @@ def report_unexpected(session: ShellSession, line: str, error: Exception) -> Non
 
 
 def _save_traceback(line: str, details: str) -> str:
-    """Save the traceback and return a hint to its location. The file contains the command, so it has mode 0600."""
+    """Save a traceback to a file, and return a message that says where it is.
+
+    The file has mode 0600, because it includes the user's command line.
+    """
     try:
         path = cache_directory() / "last-error.txt"
         write_atomically(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)

@@ -17,7 +17,7 @@ from manage.actions.key_rotation import rotate_key
 
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:
-    """Generate a new key and replace the old keys with it on all members."""
+    """Generate a new cluster authentication key and install it on all members in place of the old keys."""
     if arguments:
         _rotate_remote_authority(session, arguments[0])
         return

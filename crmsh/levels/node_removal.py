@@ -102,9 +102,11 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], list[str]]:
-    """Return the nodes that must still be removed, and those among them that are no longer in the CIB.
+    """Return two lists: the nodes in `names` that are not yet fully removed, and the subset of those that are already
+    gone from the CIB.
 
-    An interrupted removal leaves a node in the membership or in the node list of the cluster stack.
+    After an interrupted removal, a node can be gone from the CIB but still be a member, or still be listed in ha.cf or
+    corosync.conf.
     """
     state, copy = session.backend.client().state(), read_copy(session.backend)
     if not state.quorate:
@@ -191,7 +193,10 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
 
 
 def _remove_traces(session: ShellSession, name: str) -> None:
-    """Remove a node that has no vote from the status section and from the files of the other nodes."""
+    """Finish removing a node that no longer counts towards quorum.
+
+    Delete it from the CIB status section, and from ha.cf or corosync.conf on the other nodes.
+    """
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
     delete_node_status(session.backend, name, name)
     if session.dry_run:
@@ -211,7 +216,10 @@ def _remove_traces(session: ShellSession, name: str) -> None:
 
 
 def _is_removable_via_cluster(session: ShellSession, name: str) -> bool:
-    """Return whether the node is a member and all members support removal through the cluster."""
+    """Return whether a node can be removed by a request sent over the cluster's own links.
+
+    The node must be a current member, and all members must support that request.
+    """
     if not session.backend.live or name not in session.backend.client().state().members:
         return False
     try:
@@ -224,7 +232,10 @@ def _is_removable_via_cluster(session: ShellSession, name: str) -> bool:
 
 
 def _dismiss(session: ShellSession, name: str, force: bool) -> None:
-    """Make a member leave permanently. Raise CommandError if it does not leave."""
+    """Move a running node's resources away, delete it from the configuration and make it leave the cluster permanently.
+
+    Raise CommandError if it does not leave.
+    """
     evacuate_node(session, name, force)
     edit(session.backend, partial(remove_node, name=name), force)
     _make_leave(session, name)
@@ -265,7 +276,10 @@ def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
 
 
 def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
-    """Stop a node and keep it from starting again. Raises CommandError where it may still be running."""
+    """Stop the cluster services on a node and prevent them from starting again.
+
+    Raise CommandError if they may still be running.
+    """
     on_corosync = local_corosync.is_engine()
     stopped = run_on(
         [name], ["crm", "cluster", "stop"] if on_corosync else ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True
@@ -285,7 +299,10 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
 
 
 def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:
-    """Raise CommandError for a node that could not be stopped, unless it is offline and the removal is forced."""
+    """Decide whether removal may continue for a node that could not be stopped.
+
+    It may continue only if the node is offline and `force` is set. Otherwise, raise CommandError.
+    """
     name = stopped.node
     text = f"{name} {'did not stop' if stopped.reached else 'is unreachable over ssh'} ({command_error_text(stopped)})"
     if node_is_online(session.read_cib(), name):

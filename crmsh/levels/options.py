@@ -61,7 +61,10 @@ def save(session: ShellSession, arguments: list[str]) -> None:
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
-    """Restore the default preferences. As a single command, also remove them from crm.conf."""
+    """Restore the default shell preferences.
+
+    When run as a one-shot `crm options reset`, also remove the saved preferences from crm.conf.
+    """
     for name, preference in PREFERENCES.items():
         if name in session.preferences:
             session.set_preference(name, preference.default)

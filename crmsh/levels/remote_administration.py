@@ -111,7 +111,7 @@ def _user(name: str) -> str:
 
 
 def save_users(session: ShellSession, text: str) -> None:
-    """Replace this node's users file."""
+    """Overwrite this node's file of remote administration users with `text`."""
     _write(_directory() / USERS, text.encode())
     session.info(f"the change applies only to this node; {_COPY}")
 
@@ -125,10 +125,11 @@ def copy(session: ShellSession, arguments: list[str]) -> None:
 
 
 def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
-    """Copy the certificates and users to `others`, and return the nodes where that failed.
+    """Copy the remote administration certificates and user files to the nodes in `others`, and return the nodes where
+    that failed.
 
-    The files contain private keys and must not travel unencrypted. With classic authkeys, the cluster links are signed
-    but not encrypted.
+    The files contain private keys, so they are sent over the cluster's own links only if those are encrypted.
+    Otherwise, as with classic authkeys, SSH is used.
     """
     directory = _directory()
     if not (directory / CA).exists():

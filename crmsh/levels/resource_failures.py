@@ -67,7 +67,9 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
 
 
 def _report_pending(session: ShellSession, resource: str, node: str) -> int:
-    """Print the operations that must finish before the cleanup, and return their longest timeout in milliseconds."""
+    """Print the pending resource operations that a cleanup must wait for, and return their longest timeout in
+    milliseconds.
+    """
     data = session.backend.parsed()
     status = read_status(data)
     inside = primitive_names(status.resources, resource) if resource else None

@@ -40,9 +40,9 @@ def _is_lifetime(copy: WorkingCopy, word: str) -> bool:
 
 
 def move(session: ShellSession, arguments: list[str]) -> None:
-    """Move a resource to the named node, or away from its current node.
+    """Move a resource to the named node, or away from its current node, by adding a location constraint.
 
-    On a live cluster, the constraint is removed after the move if the resource would stay in place without it.
+    On a live cluster, that constraint is removed after the move, provided that the resource would stay on its new node.
     """
     words = [word for word in arguments[1:] if word != KEEP]
     node = left = ""
@@ -65,7 +65,10 @@ def move(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> None:
-    """Wait for a newly configured resource to start, so that a move or ban without a node knows which node to leave."""
+    """Wait for a newly configured resource to start.
+
+    A `move` or `ban` without a node argument acts on the resource's current node, which is unknown until then.
+    """
     if not session.backend.live or session.dry_run:
         return
     copy = read_copy(session.backend)
@@ -76,9 +79,10 @@ def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> N
 
 
 def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) -> None:
-    """Wait for the move, then remove its constraint unless that would move a resource again.
+    """Wait for a resource move to finish, then remove the location constraint that caused it.
 
-    Raise CommandError if the resource did not reach the target node or did not leave its old node.
+    Keep the constraint if its removal would move any resource. Raise CommandError if the resource did not reach the
+    target node or did not leave its old node.
     """
     settled = move_and_ban.finish_move(
         session.backend, name, partial(print_progress, session), node=node, left=left, force=session.force

@@ -46,7 +46,10 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
 
 
 def _validate_value(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
-    """Raise ActionError for an invalid value that the cluster would ignore. If forced, only warn."""
+    """Check a newly set resource value.
+
+    If it is invalid, so that the cluster would ignore it, raise ActionError. With -F, print a warning instead.
+    """
     for report in verify(copy.document):
         if report.id == written.pair_id and report.severity == "error" and not session.force:
             raise ActionError(exit_codes.CONFIG, f"'{written.resource}': {report.text}")

@@ -25,7 +25,10 @@ else:
 
 
 def _may_remove(session: ShellSession, what: str) -> bool:
-    """Return whether to remove a member's meta attribute that conflicts with its group's."""
+    """Return whether to remove a child resource's meta attribute that conflicts with the value being set on its parent.
+
+    The `manage-children` preference decides this, possibly by asking the user.
+    """
     manages = session.preference("manage-children")
     return manages == "always" or (
         manages == "ask" and session.confirm(f"{what} conflicts with this change. Remove it?", True)

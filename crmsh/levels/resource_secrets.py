@@ -25,7 +25,7 @@ _TAG = "instance_attributes"
 
 
 class SecretResult(Struct, frozen=True):
-    """The result of setting or storing a secret."""
+    """The result of `crm resource secret` with the subcommand `set` or `store`."""
 
     result: Literal["changed", "unchanged"]
 
@@ -37,7 +37,7 @@ class SecretValue(Struct, frozen=True):
 
 
 class SecretComparison(Struct, frozen=True):
-    """The comparison of a secret with its copies on the other nodes."""
+    """The result of comparing this node's value of a secret resource parameter with the other nodes' values."""
 
     identical: dict[str, bool]
     """For each other node, whether it is known to have the same value."""
@@ -90,8 +90,8 @@ def _write(session: ShellSession, of: Secret, value: str | None) -> None:
 def _may_change_files(session: ShellSession, instead: str) -> bool:
     """Return whether the files that store resource secrets may be changed.
 
-    The files always belong to the live cluster. In a dry run, print the message `instead` and return False. Raise
-    Failure if the session uses a shadow CIB or another copy.
+    In a dry run, print the message `instead` and return False. Raise Failure if the session uses a shadow CIB or
+    another copy, because changing the files would affect the live cluster.
     """
     if session.dry_run:
         session.info(instead)
@@ -101,7 +101,10 @@ def _may_change_files(session: ShellSession, instead: str) -> bool:
 
 
 def _distribute(session: ShellSession, of: Secret, value: str) -> None:
-    """Write the secret to all nodes, before the CIB refers to it. The command fails if any node is missed."""
+    """Write a secret parameter's value to its file on every node.
+
+    Call this before the CIB refers to the secret. Report an error for each node where the write fails.
+    """
     if not _may_change_files(session, f"dry run: the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
@@ -176,7 +179,11 @@ def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
 
 
 def _remove_files(session: ShellSession, of: Secret, value: str | None) -> None:
-    """Set or delete the parameter in the CIB, then remove the secret files. Raise Failure if a file remains."""
+    """Stop storing a parameter as a secret.
+
+    Set it to `value` in the CIB (None deletes it), then remove its secret file from every node. Raise CommandError if a
+    file cannot be removed.
+    """
     removes = _may_change_files(session, f"dry run: the secret file for '{of.name}' would be removed from each node")
     if removes:
         _refuse_unpermitted(of)

@@ -76,7 +76,10 @@ class SbdStatus(Struct):
 
 
 def _engine() -> Engine:
-    """Return the name of the cluster stack. sbd starts and stops with the systemd unit of that name."""
+    """Return the name of this node's cluster stack.
+
+    This is also the name of the systemd unit that sbd is started and stopped with.
+    """
     return recorded_engine(NodeDirectories.from_environment().state)
 
 
@@ -110,7 +113,7 @@ def _fencing(copy: WorkingCopy) -> dict[str, list[str]]:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """Print the disks that each node watches and their slots, and check that SBD fencing is reliable."""
+    """Print each node's SBD disks and the message slots on those disks, and check that SBD fencing is reliable."""
     nodes = _nodes(session)
     watchers = query_sbd_daemons(nodes)
     lines = []
@@ -197,7 +200,10 @@ def _is_stopped(copy: WorkingCopy, name: str) -> bool:
 
 
 def _power_timeout(copy: WorkingCopy, name: str, default: float) -> float:
-    """Return the agent's power_timeout in seconds. With 0, only the cluster's timeout applies."""
+    """Return a fence_sbd resource's power_timeout in seconds, or `default` if it is not set.
+
+    A value of 0 means that only the cluster's fencing timeout applies.
+    """
     given = get_parameter(find_resource(copy, name), "instance_attributes", "power_timeout")
     return seconds(given, f"power_timeout of {name}") if given else default
 
@@ -281,9 +287,9 @@ def _path(text: str) -> str:
 
 
 def _query_all_nodes(session: ShellSession) -> list[SbdDaemon]:
-    """Return the state of sbd on all nodes.
+    """Return the state of sbd on all nodes, in preparation for changing their SBD settings.
 
-    Raise CommandError if a node cannot be queried, because it would miss the change.
+    Raise CommandError if a node cannot be queried, because that node would be left with the old settings.
     """
     watchers = query_sbd_daemons(_nodes(session))
     for watcher in watchers:
@@ -301,7 +307,10 @@ def _configured(watchers: list[SbdDaemon]) -> list[str]:
 def _apply_settings(
     session: ShellSession, watchers: list[SbdDaemon], disks: list[str], timeouts: dict[str, int], watchdog: str = ""
 ) -> None:
-    """Configure the disks and timeouts on all nodes, effective at their next start. Other settings are kept."""
+    """Write the SBD disks and timeouts to every node's sbd configuration, keeping the other settings.
+
+    The change takes effect when a node is next started.
+    """
     nodes, before = [watcher.node for watcher in watchers], _configured(watchers)
     _check_disks(nodes, before, disks)
     if not session.force:
@@ -338,7 +347,10 @@ def _apply_settings(
 
 
 def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
-    """Raise CommandError if the disks are unusable or would replace all current disks at once."""
+    """Check a new list of SBD disks.
+
+    Raise CommandError if a disk is unusable, or if the list would replace all current disks at once.
+    """
     if not 0 < len(disks) <= DISKS_MAX:
         raise CommandError(f"sbd requires 1 to {DISKS_MAX} disks: run 'crm sbd device add DISK' to add one")
     if before and not set(before) & set(disks):
@@ -353,8 +365,8 @@ def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
 
 
 def _check_watchdogs(watchers: list[SbdDaemon], wanted: str) -> None:
-    """Raise CommandError if a node has no watchdog device. sbd would not start there, nor would heartbeat, which
-    requires sbd.
+    """Raise CommandError if a node has no watchdog device. sbd cannot start without one, and the cluster service on
+    that node depends on sbd.
     """
     for watcher in watchers:
         path = wanted or watcher.settings.get("SBD_WATCHDOG_DEV") or "/dev/watchdog"
@@ -380,7 +392,9 @@ def _confirm_initialisation(session: ShellSession, watchers: list[SbdDaemon], fr
 
 
 def _raise_power_timeouts(session: ShellSession, wait: int) -> None:
-    """Raise the power_timeout of the fence_sbd resources so that it covers msgwait."""
+    """Increase the power_timeout of the fence_sbd resources, so that the agent does not time out before SBD's msgwait
+    has elapsed.
+    """
     copy = read_copy(session.backend)
     hasty = [
         name for name in _fencing(copy) if 0 < _power_timeout(copy, name, POWER_TIMEOUT_S) < power_timeout_for(wait)

@@ -46,6 +46,9 @@ def upgrade(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _preview(session: ShellSession) -> tuple[Upgrade, str]:
-    """Return the result of a trial upgrade, and the current schema name."""
+    """Upgrade a copy of the configuration to the newest schema.
+
+    Return the result and the name of the schema currently in use.
+    """
     root = parse_cib(session.backend.read(), "the configuration")
     return upgraded(root), root.get("validate-with", "")

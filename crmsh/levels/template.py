@@ -32,9 +32,9 @@ class Templates(Struct, frozen=True):
 
 
 def _file(session: ShellSession, arguments: list[str]) -> Path:
-    """Return the parameter file of the named or currently selected `crm configure template` configuration.
+    """Return the file that stores a set of saved wizard parameters.
 
-    Raise CommandError if there is none.
+    Use the set named in the arguments, or else the currently selected one. Raise CommandError if there is none.
     """
     name = arguments[0] if arguments else session.template
     if not name:
@@ -47,7 +47,7 @@ def _file(session: ShellSession, arguments: list[str]) -> Path:
 
 
 def new(session: ShellSession, arguments: list[str]) -> None:
-    """Save wizard parameters as a named configuration and select it."""
+    """Save wizard parameters under a name, and make them the default for later `template` commands."""
     name, *words = arguments
     at = words.index("params") if "params" in words else len(words)
     wizards = [find_wizard(word) for word in words[:at]]
@@ -66,7 +66,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Select the saved configuration that the other commands use by default."""
+    """Select the set of saved wizard parameters that later `template` commands use by default."""
     session.template = _file(session, arguments).name
 
 
@@ -83,14 +83,17 @@ def _objects(session: ShellSession, path: Path) -> list[ConfigurationObject]:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Print the objects that a saved configuration generates."""
+    """Print the configuration objects generated from a set of saved wizard parameters."""
     writer = Writer(session.style, frozenset(), session.obscured, tuple(session.copy.node_names()))
     text = "\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments)))
     session.report(Text(text), text)
 
 
 def apply(session: ShellSession, arguments: list[str]) -> None:
-    """Merge the generated objects into the working copy, or replace its contents with them."""
+    """Generate objects from saved wizard parameters.
+
+    Either merge them into the configuration being edited, or replace that configuration with them.
+    """
     method = arguments[0] if arguments and arguments[0] in ("replace", "update") else ""
     names = arguments[1:] if method else arguments
     load_objects(session.copy, _objects(session, _file(session, names)), method or "update")

@@ -22,14 +22,17 @@ class SetupResult(Struct, frozen=True):
 
 
 class JoinCommand(Struct, frozen=True):
-    """An invitation for a new node."""
+    """The details of the command that a new node must run to join the cluster."""
 
     command: str
     """The command to run on the new node. It contains the secret token, and is valid input for `--token-file`."""
 
 
 def report_unchanged(session: ShellSession, text: str, *, is_stopped: bool) -> None:
-    """Report that this machine was already set up. A stopped node stays stopped, as it may be under repair."""
+    """Tell the user that this machine is already set up as a cluster node.
+
+    If the node is stopped, do not start it, because it may be under repair.
+    """
     session.info(text)
     if is_stopped:
         session.warning("this node is stopped: run 'crm cluster start' to start it")
@@ -37,9 +40,9 @@ def report_unchanged(session: ShellSession, text: str, *, is_stopped: bool) -> N
 
 
 def read_secret_line(session: ShellSession, path: str, expected: str) -> tuple[str, str]:
-    """Return the only line of a file or of standard input (`-`), and its location for error messages.
+    """Read a one-line secret from a file or from standard input (`-`), ignoring blank lines.
 
-    Blank lines are ignored. Errors never quote the content.
+    Return the secret and its position as FILE:LINE. Error messages never include the secret.
     """
     name = "standard input" if path == "-" else path
     if path == "-" and session.line_number:

@@ -108,7 +108,10 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _effects(session: ShellSession) -> str:
-    """Return the planned actions as comments, so that the whole output can be loaded as a configuration."""
+    """Return the actions that the cluster would take after a commit.
+
+    They are formatted as comments, so that the wizard's output remains valid crm configuration.
+    """
     return "\n".join(f"# {line}" for line in effects(to_line(session.copy.base).encode(), session.copy.text.encode()))
 
 

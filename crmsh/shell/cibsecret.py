@@ -118,7 +118,10 @@ def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nod
 
 
 def _check(of: Secret, nodes: list[str]) -> int:
-    """Report the nodes whose secret differs. Print nothing on success, as scripts expect."""
+    """Print the nodes that store a different value for a secret.
+
+    Print nothing if all values match, because scripts expect that.
+    """
     wrong = [f"{node}: {what}" for node, what in of.compare(nodes).items() if what]
     _report_failures(wrong)
     return exit_codes.DIGEST if wrong else exit_codes.OK

@@ -93,7 +93,7 @@ def _agents(session: ShellSession) -> list[Completion]:
 
 
 def _past_nodes(session: ShellSession) -> list[Completion]:
-    """Return the nodes that appear in the history source."""
+    """Return the names of the nodes in the logs or report that `crm history` is reading."""
     return [Completion(node.name) for node in history_of(session).source.nodes]
 
 

@@ -164,9 +164,10 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
 
 
 def _has_edits() -> bool:
-    """Return whether any temporary directories from editor sessions exist, of a running shell or a killed one.
+    """Return whether any temporary directory of an `edit` command exists, whether its shell is still running or was
+    killed.
 
-    This is a quick test before looking for interrupted edits to recover.
+    If there is none, the slower search for interrupted edits can be skipped.
     """
     try:
         return any(name.startswith(EDIT_PREFIX) for name in os.listdir(edit_directory()))
@@ -220,7 +221,11 @@ def _open_session(given: Parsed) -> ShellSession:
 
 
 def _line_to_complete(value: str, words: list[str]) -> str:
-    """Return the text to complete: bash's line up to the cursor without the program name, or else `value` itself."""
+    """Return the text to tab-complete.
+
+    When bash calls crm, `value` is the cursor position and `words[0]` is the command line. The result is then the text
+    between the program name and the cursor. Otherwise, the result is `value`.
+    """
     if not words or not is_number(value):
         return value
     command, _, rest = words[0][: int(value)].partition(" ")
@@ -228,9 +233,10 @@ def _line_to_complete(value: str, words: list[str]) -> str:
 
 
 def _run_start_file(session: ShellSession) -> bool:
-    """Run the user's `rc` file. Its errors are reported, but do not affect the exit status.
+    """Run the crm commands in the user's start-up file, `rc`.
 
-    Return False if the file failed to select a shadow CIB.
+    Errors are printed but do not affect the exit status. Return False only if the file tried to switch to a shadow CIB
+    and that failed.
     """
     path = os.path.join(directory(), "rc")
     if os.path.exists(path):
@@ -300,7 +306,10 @@ def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
 
 
 def _run_stream(session: ShellSession, text: str) -> int:
-    """Run a script line by line. Continue after errors, except after a failure to select a CIB."""
+    """Run a crm script line by line, continuing after errors.
+
+    Stop if a command that selects a CIB fails, because the following lines would change the wrong CIB.
+    """
     echo = _Echo(session, text.splitlines() if session.echo else [])
     try:
         for number, line in logical_lines(text.removeprefix("\ufeff")):
@@ -323,7 +332,9 @@ def _run_stream(session: ShellSession, text: str) -> int:
 
 
 def _chooses_cib(session: ShellSession, line: str) -> bool:
-    """Return whether a line, even if mistyped, may have been intended to select a CIB."""
+    """Return whether a script line looks like a command that switches to another CIB, such as `cib use`, even if it is
+    mistyped.
+    """
     words = line.split()
     if words and "configure".startswith(words[0]):
         words.pop(0)

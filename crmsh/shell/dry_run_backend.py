@@ -45,7 +45,7 @@ class DryRun(Struct, frozen=True):
 
 
 def unsupported() -> BackendError:
-    """Return the error for a request that has no dry run."""
+    """Return the error to raise when a request cannot be simulated in a dry run."""
     text = (
         "--dry-run shows configuration changes only, so it cannot preview this command, which acts directly "
         "on the cluster"
@@ -62,7 +62,10 @@ class DryRunBackend(Backend):
     is_dry_run = True
 
     def __init__(self, backend: Backend) -> None:
-        """Wrap `backend` without reading it yet, because some commands run on a machine that has no cluster."""
+        """Create a dry-run wrapper around `backend`.
+
+        The CIB is not read until it is needed, because some commands run on a machine that has no cluster.
+        """
         self.name, self.live = backend.name, backend.live
         self.real = backend
         self._writes: list[Write] = []
@@ -72,7 +75,7 @@ class DryRunBackend(Backend):
 
     @property
     def document(self) -> Document:
-        """The parsed result of `read`."""
+        """The CIB as a parsed document, with all simulated writes applied."""
         return self.parsed()
 
     def read(self) -> bytes:
@@ -133,7 +136,10 @@ class DryRunBackend(Backend):
 
 
 def effects(before: bytes, after: bytes) -> list[str]:
-    """Describe the actions that a change adds to or removes from the cluster's plan."""
+    """Compare the scheduler's planned actions for two CIBs.
+
+    Return a line for each action that is new in `after`, and for each that is no longer planned.
+    """
     return _effect_lines(*plan_changes(before, after))
 
 

@@ -26,9 +26,9 @@ _TEXT, _DIGEST = "crm-edit.crm", "before"
 
 
 def _private_directory() -> str | None:
-    """Return the user's cache directory, or None to use the system's temporary directory.
+    """Return the directory for temporary editor files: the user's cache directory, or None for the system default.
 
-    The cache is unsafe if it belongs to another user, as can happen with sudo.
+    A cache directory that belongs to another user, as can happen with sudo, is unsafe and is not used.
     """
     place = edit_directory()
     try:
@@ -41,9 +41,10 @@ def _private_directory() -> str | None:
 
 @contextmanager
 def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
-    """Yield the path of a private temporary file that contains `text`. Raise OSError on failure.
+    """Yield the path of a private temporary file that contains `text`, for opening in an editor.
 
-    `secrets` are additional name patterns to mask if an interrupted edit is saved.
+    Raise OSError on failure. If the edit is interrupted, the text is saved with passwords masked. `secrets` lists
+    patterns of further parameter names to mask.
     """
     with WorkingDirectory(_private_directory(), EDIT_PREFIX) as directory:
         path = directory / _TEXT
@@ -59,12 +60,19 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
 
 
 def recover_interrupted_edits(secrets: tuple[str, ...]) -> Iterator[str]:
-    """Clean up after shells that were killed during an edit, and yield a message for each recovered text."""
+    """Recover the editor files left by crm shells that were killed during an edit, and clean up their temporary
+    directories.
+
+    Yield a message for the user about each recovered file.
+    """
     return filter(None, (_rescued(directory, secrets) for directory in abandoned(edit_directory(), EDIT_PREFIX)))
 
 
 def _rescued(directory: Path, secrets: tuple[str, ...]) -> str:
-    """Save an abandoned edit and return a message about it, or return "" if the text was not changed."""
+    """Save the text that an interrupted editor session left in `directory`, and return a message for the user.
+
+    Return "" if the user had not changed the text.
+    """
     try:
         data = (directory / _TEXT).read_bytes()
         if _digest(data) == (directory / _DIGEST).read_text(encoding="ascii"):

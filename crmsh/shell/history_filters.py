@@ -40,7 +40,10 @@ class HistoryOverview(Struct, frozen=True):
 
 
 def source(session: ShellSession, arguments: list[str]) -> None:
-    """Select the history source, or print the current one."""
+    """Select where `crm history` reads from, such as the live cluster or a report.
+
+    Without arguments, print the current source.
+    """
     if not arguments:
         name = history_of(session).source.name
         session.report(Value(name), name)
@@ -52,7 +55,7 @@ def source(session: ShellSession, arguments: list[str]) -> None:
 
 
 def limit(session: ShellSession, arguments: list[str]) -> None:
-    """Set the time range. Without arguments, restore the default."""
+    """Set the time range that `crm history` commands cover. Without arguments, restore the default."""
     history, now, zone = history_of(session), int(time.time()), process_zone()
     try:
         ends = [parse_time(word, now, zone) if word else None for word in arguments]
@@ -103,7 +106,9 @@ def _expression(text: str) -> re.Pattern[str]:
 
 
 def info(session: ShellSession, arguments: list[str]) -> None:
-    """Print the source, the filters, and each node's transitions and log file."""
+    """Print what `crm history` is reading: its data source, the active filters, and each node's transitions and log
+    file.
+    """
     history = history_of(session)
     lines = [
         f"Source: {'the files of this node' if history.source.live else history.source.name}",

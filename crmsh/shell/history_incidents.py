@@ -167,7 +167,10 @@ def _run_query(session: ShellSession, arguments: list[str]) -> _IncidentQuery:
 
 
 def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
-    """Map each resource to its service. The result is empty if no configuration is available."""
+    """Map each resource to its top-level resource, such as the group or clone that contains it.
+
+    The result is empty if no configuration is available.
+    """
     kept = next((node.cib for node in source.nodes if node.cib is not None), None)
     for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
         with suppress(Failure, CibError):

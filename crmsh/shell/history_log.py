@@ -35,7 +35,10 @@ class Log(Struct, frozen=True):
 def show_entries(
     session: ShellSession, wanted: Callable[[LogEntry], bool], entries: Iterable[LogEntry] | None = None
 ) -> None:
-    """Print the log entries that satisfy `wanted`, from `entries` or else from the whole time range."""
+    """Print the log entries for which `wanted` returns true.
+
+    If `entries` is not given, search all entries in the selected time range.
+    """
     history = history_of(session)
     shown = False
     for entry in history.entries() if entries is None else entries:

@@ -30,9 +30,10 @@ def _directory() -> Path:
 
 
 def history_of(session: ShellSession) -> HistoryBrowser:
-    """Return the session's history browser, opening the -H source or this node's files on first use.
+    """Return the object through which `crm history` reads logs and transitions.
 
-    Raise Failure if the source cannot be opened.
+    On first use, open the source given with -H, or by default this node's files. Raise Failure if the source cannot be
+    opened.
     """
     if session.history is None:
         name = session.history_source or LIVE
@@ -46,9 +47,9 @@ def saved_names() -> list[str]:
 
 
 def _session_directory(name: str, *, exists: bool = True) -> Path:
-    """Return the directory of a saved session.
+    """Return the directory of a saved `crm history` session.
 
-    Raise Failure if the name is invalid or a required session is missing.
+    Raise Failure if the name is invalid, or if `exists` is set and there is no such session.
     """
     if not re.fullmatch(r"\w[\w.-]*", name):
         raise Failure(exit_codes.USAGE, f"invalid session name '{name}': use letters, digits, '.', '-' and '_'")

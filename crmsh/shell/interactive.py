@@ -88,7 +88,7 @@ class ShellLexer(Lexer):
 
 
 def _styled_lines(text: str, parts: list[Span]) -> Iterator[StyleAndTextTuples]:
-    """Yield each line of a text as styled fragments, split at the span boundaries."""
+    """Apply the highlighted ranges in `parts` to a text. Yield each line as a list of fragments with their styles."""
     begin = 0
     for line in text.split("\n"):
         end, at = begin + len(line), begin
@@ -128,7 +128,10 @@ class SecretFilteringHistory(FileHistory):
     """A command history that never writes lines containing secrets to disk."""
 
     def store_string(self, string: str) -> None:
-        """Save a line unless it contains a secret. The current session can recall it either way."""
+        """Append a command line to the history file, unless it contains a secret.
+
+        Such a line can still be recalled until the shell exits.
+        """
         if not has_secret(string):
             super().store_string(string)
 

@@ -91,9 +91,10 @@ def read_request(arguments: list[str]) -> ReportRequest:
 
 
 class _Collection(Struct, frozen=True):
-    """The options that Pacekeeper uses from the request that crmsh's `crm report` sends to each node.
+    """A data collection request that the original crmsh's `crm report` sends to each node, limited to the options that
+    Pacekeeper uses.
 
-    Source: report/core.py of crmsh.
+    The format is defined in crmsh's report/core.py.
     """
 
     from_time: float

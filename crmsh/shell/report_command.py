@@ -72,9 +72,10 @@ def _ignore_progress(_: str) -> None:
 def make_report(
     backend: Backend, request: ReportRequest, tell: ProgressCallback = _ignore_progress
 ) -> tuple[Path, list[str]]:
-    """Create a report, and return its path and a list of missing items.
+    """Create a `crm report` archive.
 
-    `tell` receives progress messages. Raise Failure on error.
+    Return its path and a list of the items that could not be collected. `tell` is called with progress messages. Raise
+    Failure on error.
     """
     target = Path(request.destination + ("" if request.directory else PACKED))
     if target.exists() and not request.replace:

@@ -16,7 +16,10 @@ from manage.wizards.definition import UnknownWizard, Wizard, all_parameters, loa
 
 
 def path_of(name: str) -> Path:
-    """Return the path of a saved configuration. Raise WizardError if the name is invalid."""
+    """Return the path of the file that stores wizard parameters under `name`.
+
+    Raise WizardError if the name is invalid.
+    """
     if not name or name.startswith(".") or "/" in name:
         raise WizardError([f"'{name}' cannot be the name of a configuration"])
     return Path(directory()) / "templates" / name
@@ -50,7 +53,10 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
 
 
 def read_objects(text: str, copy: WorkingCopy) -> list[ConfigurationObject]:
-    """Return the objects that a parameter file generates. Raise WizardError with all problems in the file."""
+    """Run the wizards named in a saved parameter file, and return the configuration objects that they generate.
+
+    If the file is invalid, raise a WizardError that lists all its problems.
+    """
     parser = ConfigParser(delimiters=("=",), comment_prefixes=("#",), interpolation=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign] # names of parameters as they are
     try:

@@ -45,7 +45,10 @@ def exit_on_signal() -> Iterator[None]:
 
 @contextmanager
 def deferred_exit() -> Iterator[None]:
-    """Defer a signal-triggered exit until the block ends, so that a child being started is not orphaned."""
+    """If a terminating signal arrives during the `with` block, exit only when the block ends.
+
+    This avoids orphaning a child process that is just being started.
+    """
     global _held, _asked
     _held = True
     try:

@@ -49,7 +49,10 @@ class Span(Struct, frozen=True):
 
 
 def typed_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield the offset and text of each logical line. Continuations become spaces, so offsets are preserved."""
+    """Yield the offset and text of each command in the input, joining lines that end in a backslash.
+
+    The backslash and newline are replaced by spaces, so that offsets still match the input.
+    """
     at = 0
     for line in _CONTINUED.sub("  ", text).split("\n"):
         yield at, line
@@ -86,9 +89,10 @@ def _style_of(text: str, number: int, place: FoundCommand) -> str:
 
 
 def hint_for(session: ShellSession, line: str, ask: AskAgent | None = None) -> Hint:
-    """Return the first error in a line, ignoring the word being typed, or else a hint for that word.
+    """Return the feedback to show while the user types a line.
 
-    `ask` reads an agent's metadata and may return None while it is loading.
+    This is the first error in the finished words or, if they are valid, a hint for the word being typed. `ask` returns
+    an agent's metadata, or None while that is still loading.
     """
     try:
         words = split_words(line, partial=True)

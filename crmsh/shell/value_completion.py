@@ -169,7 +169,11 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
 
 
 def fencing_parameter(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Complete the agent of `cluster fence-setup`, detected agents first, and then its parameters."""
+    """Return tab completions for `cluster fence-setup`.
+
+    For the first argument, offer fence agents, with those detected on this machine first. For later arguments, offer
+    that agent's parameters.
+    """
     if not before:
         found = {choice.agent: choice.why for choice in suggest_agents()}
         return [Completion(agent, why) for agent, why in {**found, **dict.fromkeys(agent_types("stonith"), "")}.items()]
@@ -188,7 +192,7 @@ def fencing_parameter(session: ShellSession, before: list[str], text: str) -> li
 
 
 def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[Completion]:
-    """Completes the options of `cluster init`, and the networks of this machine."""
+    """Return tab completions for `cluster init`: its options, or this machine's networks as option values."""
     if before and before[-1] in ("-i", "--interface"):
         return [Completion(each.device, f"{each.address}/{each.prefix}") for each in networks(list(interfaces()))]
     if before[-1:] == ["--engine"]:

@@ -159,7 +159,11 @@ def _query(call: ToolCall, client: Client) -> int:
 
 
 def _values(client: Client, node: str, name: str) -> dict[str, str]:
-    """Return an attribute's latest value on each node, including dampened updates. A deleted value is ""."""
+    """Return a node attribute's latest value on each node, including updates that dampening has not yet let into the
+    CIB.
+
+    A deleted value is returned as "".
+    """
     known = client.attributes_in_memory(node, name)
     values = {host: value for host, _, value in (*known.waiting, *known.values)}
     if not node or not values:

@@ -124,7 +124,10 @@ _REASONS = {
 
 
 def _failed_update(given: Parsed) -> str:
-    """Return Pacemaker's `failed` XML for an object that already exists. Programs parse this output."""
+    """Return the `<failed>` XML that Pacemaker's cibadmin prints when asked to create an object that already exists.
+
+    Other programs parse this output.
+    """
     thing = parse_xml(_input(given, "create"))
     failed = new_element("failed", {})
     attributes = {"object-type": tag_of(thing), "operation": "cib_create", "reason": _REASONS[exit_codes.EXISTS]}
@@ -165,7 +168,10 @@ def _run(given: Parsed) -> str:
 
 
 def _access(command: str, given: Parsed, backend: Backend) -> str:
-    """Return the CIB, as visible to the caller, annotated with the permissions of --user."""
+    """Return the CIB with annotations that show what the user named by --user may read or write.
+
+    Only the parts that the caller may read are included.
+    """
     user, form = given.get("user"), given.get("show-access") or "auto"
     if command != "query":
         raise UsageError(f"--show-access can be used only with --query, not with --{command}")
@@ -260,7 +266,10 @@ def _commit(given: Parsed, backend: Backend) -> str:
 
 
 def _with_section(request: Request) -> Request:
-    """Return the request with its section inferred from the object, unless it already has one."""
+    """Return a CIB request with its target section filled in.
+
+    If the request names no section, infer one from the XML object that it contains.
+    """
     if request.section or not request.xml or request.op not in _PLACED:
         return request
     return replace(request, section=_section_of(request.xml))
@@ -314,9 +323,9 @@ def _input(given: Parsed, command: str) -> bytes:
 
 
 def _standard_input(given: Parsed) -> bytes:
-    """Return the contents of standard input.
+    """Read standard input once and return its contents.
 
-    They are cached, because the error output for a rejected object repeats it.
+    The result is cached, because the input is needed again for the error output if the cluster rejects it.
     """
     if given.standard_input is None:
         given.standard_input = standard_input()

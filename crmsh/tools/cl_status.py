@@ -207,7 +207,11 @@ def _node_site(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
 
 
 def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    """Print whether a daemon is online. On other members, crmd and lrmd are assumed to be running."""
+    """Print whether a Heartbeat client daemon is online on a node.
+
+    Only the local node's daemons are actually checked. On any other active node, crmd and lrmd are assumed to be
+    running.
+    """
     node, client = words[:2]
     is_online = client in _PROCESSES and cluster.state(node) == "active"
     if node == cluster.status.node:

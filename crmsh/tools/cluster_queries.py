@@ -14,10 +14,10 @@ from manage.common.tool_error import Failure
 
 
 def main(subject: str) -> int:
-    """Query the cluster for the `heartbeat` command, print the result as JSON and return the exit code.
+    """Query the cluster on behalf of the `heartbeat` command, print the result as JSON and return the exit code.
 
-    The subject `restart` gives the risks of restarting this node. Any other subject gives each member's result of a
-    trial reload. On failure, an error message is printed instead.
+    If `subject` is "restart", list the risks of restarting this node. Otherwise, report whether each member could
+    reload its configuration files. On failure, print an error message instead.
     """
     answer: object
     try:

@@ -99,9 +99,10 @@ def _line(key: str, value: KeyValue) -> str:
 
 
 def _unblock(words: list[str]) -> int:
-    """Emulate the `corosync-cmapctl` call of `pcs quorum unblock`: wait until quorum no longer waits for absent nodes.
+    """Handle the `corosync-cmapctl` call that `pcs quorum unblock` makes.
 
-    No key needs to be set, because pcs has already confirmed that those nodes are down, which ends the wait.
+    No key needs to be set: pcs has already declared the absent nodes down, which is enough to unblock quorum. This
+    function only waits for that to take effect.
     """
     if words != _UNBLOCK:
         raise Failure(exit_codes.UNIMPLEMENTED, f"option --set: {_ONLY_READ}")
@@ -114,7 +115,9 @@ def _unblock(words: list[str]) -> int:
 
 
 def _waits(seen: StackSnapshot) -> bool:
-    """Return whether the partition has enough votes, but lacks quorum until other nodes have joined."""
+    """Return whether the partition has enough votes for quorum, but is denied quorum because it is still waiting for
+    other nodes to join.
+    """
     quorum = seen.status.quorum
     return not quorum.quorate and quorum.votes >= (1 if quorum.expected == 2 else votes_needed(quorum))
 
@@ -130,7 +133,10 @@ def _track(call: ToolCall, is_wanted: Callable[[str], bool]) -> None:
 
 
 def values_of(seen: StackSnapshot) -> dict[str, KeyValue]:
-    """Return the cmap_keys(7) keys that have an equivalent in the native stack."""
+    """Return the emulated Corosync cmap keys and their values.
+
+    Only the keys in cmap_keys(7) that have an equivalent in Pacekeeper's native cluster stack are included.
+    """
     status, here = seen.status, set(seen.members)
     found: dict[str, KeyValue] = {}
 

@@ -10,7 +10,10 @@ from host.corosync import local_corosync
 
 
 def exec_real_tool(name: str, argv: list[str] | None) -> None:
-    """Replace this process with Corosync's program `name`. Return if the cluster does not use Corosync."""
+    """If the cluster uses Corosync, replace this process with the real Corosync tool called `name`.
+
+    Otherwise, do nothing.
+    """
     if local_corosync.is_engine() and (program := local_corosync.real_program(name)) is not None:
         need_own_process()
         os.execv(program, [name, *(sys.argv[1:] if argv is None else argv)])

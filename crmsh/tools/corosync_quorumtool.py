@@ -80,7 +80,10 @@ def _print_status(call: ToolCall, seen: StackSnapshot) -> None:
 
 
 def _confirm_votes(call: ToolCall, seen: StackSnapshot) -> None:
-    """Accept a vote setting only if it changes nothing. Lowering the expected votes could cause split brain."""
+    """Handle a request to set votes or expected votes.
+
+    Reject it unless the value equals the current one, because lowering the expected votes could cause split brain.
+    """
     given, expected = call.given, seen.status.quorum.expected
     if given.has("nodeid"):
         seen.name_of(given.get("nodeid"))

@@ -96,7 +96,10 @@ def _execute(call: ToolCall, wanted: AttributeRequest) -> int:
 
 
 def _path(wanted: AttributeRequest, section: str, node: str = "") -> str:
-    """Return the XPath of the candidate `nvpair` elements in a section, restricted to `node` where that applies."""
+    """Return an XPath for the `nvpair` elements in a CIB section that may hold the requested attribute.
+
+    For node attributes, it matches only those of `node`.
+    """
     name = "" if wanted.pattern and section not in _SET_TAGS else wanted.name
     conditions = {"../@id": wanted.set_id, "@name": name, "@id": wanted.identifier}
     pair = "nvpair" + "".join(f"[{key}={literal(value)}]" for key, value in conditions.items() if value)
@@ -135,7 +138,10 @@ def _select_pairs(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, E
 
 
 def _is_for_controller(wanted: AttributeRequest, backend: Backend) -> bool:
-    """Return whether the controller can handle the request directly: one ordinary attribute in a live cluster."""
+    """Return whether an attribute request can be sent directly to the controller instead of as a CIB operation.
+
+    This requires a live cluster and a request for a single ordinary attribute.
+    """
     return backend.live and not wanted.pattern and wanted.tag == "instance_attributes"
 
 
@@ -162,7 +168,10 @@ def _print(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
 
 
 def _new_value(old: str | None, value: str) -> str:
-    """The value to write: `value++` and `value+=N` add to the old one, as the cluster does for node attributes."""
+    """Return the attribute's new value.
+
+    The forms `value++` and `value+=N` increment `old`, following the cluster's rules for node attributes.
+    """
     match = re.match(r"value(\+\+|\+=(-?\d+))$", value)
     if match is None:
         return value
@@ -195,9 +204,9 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
 
 
 def _replication(wanted: AttributeRequest, found: list[Element], value: str) -> Request:
-    """Build the request that sets the cluster property in which an agent stores its replication state.
+    """Build the CIB request that sets the cluster property in which a resource agent stores its replication state.
 
-    It has the only form that the controller accepts from remote nodes and containers.
+    Remote nodes and containers may set that property only with a request of exactly this form.
     """
     set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
     pair = {"id": found[0].get("id", "") if found else f"{set_id}-{wanted.name}", "name": wanted.name, "value": value}
@@ -252,7 +261,11 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
 
 
 def _report_deleted(call: ToolCall, wanted: AttributeRequest, pair: Element) -> None:
-    """Report a deleted attribute. Callers skip this for live transient attributes, because agents log the output."""
+    """Print a message that an attribute was deleted.
+
+    This is not called for transient attributes in a live cluster, because resource agents would copy the message to
+    their logs.
+    """
     inside = f" set={wanted.set_id}" if wanted.set_id else ""
     call.inform(f"Deleted {wanted.section} attribute: id={pair.get('id', '')}{inside} name={pair.get('name', '')}\n")
 

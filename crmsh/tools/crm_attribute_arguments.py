@@ -44,7 +44,10 @@ SECTIONS = ("crm_config", "nodes", "status", "rsc_defaults", "op_defaults")
 
 
 class AttributeRequest:
-    """A parsed request to query, set or delete an attribute, shared by the four attribute tools."""
+    """A parsed request to query, set or delete an attribute.
+
+    It is used by crm_attribute, crm_standby, crm_failcount and crm_master.
+    """
 
     __slots__ = ("default", "delete", "identifier", "name", "node", "pattern", "quiet", "section", "set_id", "tag",
                  "told", "value")  # fmt: skip
@@ -146,7 +149,10 @@ def for_standby(given: Parsed) -> AttributeRequest:
 
 
 def for_failcount(given: Parsed) -> AttributeRequest:
-    """Build the request of crm_failcount, with the resource as its name. Raise UsageError for invalid options."""
+    """Convert crm_failcount's options into an AttributeRequest whose name is the resource id.
+
+    Raise UsageError for invalid options.
+    """
     wanted = _common(given)
     resource = _resource(given, "--resource is required")
     if given.has("update"):
@@ -157,7 +163,10 @@ def for_failcount(given: Parsed) -> AttributeRequest:
 
 
 def for_master(given: Parsed) -> AttributeRequest:
-    """Build the request of crm_master for a promotion score. Raise UsageError for invalid options."""
+    """Convert crm_master's options into an AttributeRequest for a promotion score.
+
+    Raise UsageError for invalid options.
+    """
     wanted = _common(given)
     resource = _resource(given, "crm_master must be called from an OCF resource agent or with -r RSC")
     wanted.name = f"master-{resource}"

@@ -42,9 +42,10 @@ def daemonize(given: Parsed, options: tuple[Option, ...], write: Callable[[list[
 
 
 def _is_running(note: Path, target: str) -> bool:
-    """Return whether the PID file names a running crm_mon.
+    """Return whether the PID file `note` belongs to a running crm_mon.
 
-    Raise Failure if that process writes to a different output file, because starting another would overwrite its PID.
+    Raise Failure if that crm_mon writes to an output file other than `target`, because a second instance would
+    overwrite the PID file.
     """
     try:
         process = int(note.read_text(encoding="ascii"))

@@ -118,10 +118,10 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
 
 @contextmanager
 def _on_resize(tell: Callable[[], None]) -> Iterator[None]:
-    """Call `tell` whenever the terminal is resized.
+    """Call the callback `tell` whenever the terminal is resized during the `with` block.
 
-    A thread waits for SIGWINCH, because a handler would interrupt the main thread at any point. Start other threads
-    inside this context, or they may receive the signal and discard it.
+    SIGWINCH is received by a dedicated thread, because a signal handler could interrupt the main thread at any point.
+    Start other threads only inside the block; a thread started earlier may receive the signal and discard it.
     """
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGWINCH})
 
@@ -160,7 +160,11 @@ def _on_quit_key(leave: Callable[[], None]) -> Iterator[None]:
 
 
 def draw(text: str, out: TextIO) -> None:
-    """Replace the terminal's contents with the text, truncated to fit. Append the text to any other stream."""
+    """Display `text` on `out`.
+
+    On a terminal, replace the screen's contents and truncate the text to fit. If `out` is not a terminal, simply write
+    the text.
+    """
     if not out.isatty():
         out.write(text + "\n")
         out.flush()

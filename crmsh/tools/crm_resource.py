@@ -290,7 +290,10 @@ def _locate(call: ToolCall, backend: Backend) -> int:
 
 
 def _get_value(call: ToolCall, backend: Backend) -> int:
-    """Print a value. With --node, an agent parameter is evaluated with the rules that apply on that node."""
+    """Print a resource parameter or attribute for --get-parameter.
+
+    With --node, rule-based agent parameters are evaluated for that node.
+    """
     given = call.given
     is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
     if not given.get("node") or not is_of_agent:

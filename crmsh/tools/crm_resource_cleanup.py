@@ -43,9 +43,9 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
 
 
 def _only_permitted_node(backend: Backend) -> str:
-    """Return the remote, guest or bundle node that runs this tool, or an empty string on a cluster member.
+    """Return the only node on which the caller may clean up resources, or "" if there is no such restriction.
 
-    The controller limits a cleanup request from such a node to that node.
+    A caller on a remote, guest or bundle node is restricted to its own node.
     """
     state = backend.client().state()
     return os.environ.get(ASKER_VARIABLE) or ("" if state.node in state.members else state.node)

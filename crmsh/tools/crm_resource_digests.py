@@ -48,7 +48,11 @@ def digests(call: ToolCall, backend: Backend) -> int:
 
 
 def _recorded(data: bytes, name: str, node: str) -> tuple[Collection[str], Collection[str] | None]:
-    """Return the private and the non-reloadable parameters recorded by the resource's last start on a node."""
+    """Return two lists of parameter names from a resource's last start on a node: the private parameters, and those
+    that need a restart when changed.
+
+    If nothing is recorded, return the default private names and None.
+    """
     cluster, resource = primitive_of(data, name)
     where = find_node(cluster, node, node)
     history = cluster.history(resource.base_id, where.name_lower) if where is not None else None

@@ -29,7 +29,9 @@ _KEY = "0:0:0:00000000-0000-0000-0000-000000000000"
 
 
 def fail(call: ToolCall, backend: Backend) -> int:
-    """Record a failure on the node where the resource runs, and increment its fail count."""
+    """Implement `crm_resource --fail`: mark a resource as failed on the node where it runs, and increment its fail
+    count.
+    """
     data, name, node = backend.read(), call.given.get("resource"), call.given.get("node")
     copy = WorkingCopy.from_bytes(data)
     check_known(copy, name)
@@ -65,9 +67,10 @@ def fail(call: ToolCall, backend: Backend) -> int:
 
 
 def _without_last(request: Request) -> Request:
-    """Reduce an operation history update to its `_last_failure_0` entry.
+    """Return a copy of an operation history update that writes only the failure entry (`_last_failure_0`).
 
-    The existing `_last_0` entry must not be overwritten, because it shows whether the resource is promoted.
+    The entry for the last operation (`_last_0`) must stay unchanged in the CIB, because it shows whether the resource
+    is promoted.
     """
     written = parse_xml(request.xml)
     for entry in list(written.iter("lrm_rsc_op")):

@@ -27,7 +27,10 @@ def _end(call: ToolCall) -> str:
 
 
 def _role(call: ToolCall, copy: WorkingCopy, name: str) -> str:
-    """Return the role for the constraint. Raise ActionError if --promoted is given for a resource outside a clone."""
+    """Return the role to which a --move or --ban constraint applies.
+
+    Raise ActionError if --promoted is given for a resource outside a clone.
+    """
     if not call.given.has("promoted"):
         return "Started"
     nesting = Nesting.of(copy.root)

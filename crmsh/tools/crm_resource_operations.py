@@ -49,10 +49,11 @@ class OperationHistory(Struct, frozen=True):
 def _recorded(
     data: Document | bytes, resource: str, node: str, everything: bool
 ) -> Iterator[tuple[str, str, str, ResourceView | None, HistoryEntry]]:
-    """Yield the node, resource, operation key, resource view and result of each recorded operation, oldest first.
+    """Yield the operations in the CIB's operation history, oldest first.
 
-    An empty `resource` or `node` matches all. Unless `everything` is set, skip stopped resources and operations before
-    the last start.
+    Each item holds the node, the resource name, the operation key, the resource's status and the operation's result. An
+    empty `resource` or `node` matches all. Unless `everything` is set, skip stopped resources, and operations from
+    before a resource's last start.
     """
     document = Document.of(data)
     views = {p.id: p for r in read_status(data).resources for p in r.primitives()}

@@ -159,10 +159,11 @@ def delete_value(call: ToolCall, backend: Backend) -> int:
 
 
 def _targets(call: ToolCall, copy: WorkingCopy, element: Element, name: str, what: str) -> list[Element]:
-    """Return the resources to change: the named one, and those whose own value would override it.
+    """Return the resources on which crm_resource must change an attribute for the change to take effect.
 
-    For a clone and its primitive, the one that already has the meta attribute is changed. Group members with their own
-    value are changed with the group. --force changes only the named resource, and --recursive adds colocated resources.
+    For a clone and its primitive, choose whichever already has the meta attribute. For a group, also include the
+    members that set their own value. With --force, return only the named resource. With --recursive, add colocated
+    resources.
     """
     given = call.given
     if not given.has("force") and not given.has("nvpair"):

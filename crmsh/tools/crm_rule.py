@@ -43,7 +43,11 @@ class _Undecided(Exception):
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; the status is that of the last rule: 0 in effect, 110 expired, 111 not yet in effect."""
+    """Run crm_rule.
+
+    The exit code describes the last rule checked: 0 if it is in effect, 110 if it has expired, or 111 if it is not yet
+    in effect.
+    """
     return run(TOOL, argv, _answer)
 
 

@@ -142,7 +142,7 @@ def _place_to_write_back(arguments: Arguments) -> Store | None:
 
 
 def _keeps_document(call: ToolCall, arguments: Arguments) -> bool:
-    """Return whether the document is needed after the simulation."""
+    """Return whether crm_simulate still needs the CIB XML after the simulation."""
     return arguments.in_place or bool(arguments.save_output) or _wants_details(call, arguments)
 
 

@@ -231,7 +231,10 @@ def _named(given: Parsed) -> str:
 
 
 def _wanted(given: Parsed) -> dict[str, str]:
-    """Return the attributes to set. Each -S uses the following -v, and the last setting of an attribute wins."""
+    """Return the ticket attributes that the command line sets.
+
+    Each attribute name (-S) is paired with the next value (-v). If a name is repeated, its last value wins.
+    """
     wanted: dict[str, str] = {}
     waiting, value = "", given.get("attr-value") if given.has("attr-value") else None
     for key, text in given.given:

@@ -39,7 +39,7 @@ _LIKELY_TYPOS = ("agent.missing", "agent.parameter.unknown")
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool: 0 for a sound configuration, 78 for one that is invalid or needs attention."""
+    """Run crm_verify. Return 0 if the configuration has no problems, or 78 if it is invalid or needs attention."""
     return run(TOOL, argv, _answer)
 
 
@@ -84,7 +84,10 @@ def _for_programs(reports: list[Report], *, invalid: bool, is_malformed: bool) -
 
 
 def _source(call: ToolCall) -> tuple[str, bytes, Backend | None]:
-    """Return the file name (if any), the content, and the backend from which it was read (if any)."""
+    """Read the CIB that crm_verify is to check, and return (file name, content, backend).
+
+    The file name is "" unless --xml-file was given. The backend is None unless --live-check was given.
+    """
     given = call.given
     if given.has("xml-file"):
         return given.get("xml-file"), read_file(given.get("xml-file")), None

@@ -91,7 +91,10 @@ def _number(text: str, what: str) -> int:
 
 
 def _name_of(node: int) -> str:
-    """Return a node's name from Corosync's node list. The ids in the CIB may predate the switch to Corosync."""
+    """Look up a node id in Corosync's node list and return the node's name.
+
+    The CIB is not used, because its node ids may be left over from before the cluster switched to Corosync.
+    """
     status = ask_heartbeat(exit_codes.INSUFFICIENT_PRIVILEGES)
     if status is None or status.engine != "corosync":
         raise Failure(exit_codes.NOT_CONFIGURED, "this node does not use the Corosync stack: see 'engine' in ha.cf")
@@ -125,16 +128,19 @@ def _ensure_fenced(client: Client, name: str, failed_at: int) -> None:
 
 
 def _has_changed(client: Client, name: str, known: FenceRecords) -> bool:
-    """Return whether the node's fencing records have changed.
+    """Return whether a node's fencing history now differs from `known`.
 
-    Fencing can complete while a large status is being read.
+    This detects fencing that completed while the caller was reading the cluster status.
     """
     latest = client.fencing_of(name)
     return (latest.records, latest.fenced_until) != (known.records, known.fenced_until)
 
 
 def _will_fence(client: Client, name: str) -> bool:
-    """Return whether the cluster intends to fence the node, or has no DC yet to decide."""
+    """Return True if the cluster plans to fence the node.
+
+    Also return True while there is no DC, because that decision has not been made yet.
+    """
     if not client.state().dc:
         return True
     return any(node.name == name and node.unclean for node in read_status(client.query()).nodes)

@@ -15,7 +15,10 @@ from manage.common.tool_error import Failure
 
 
 def main() -> int:
-    """Fetch the certificates for connecting to remote nodes from another member. Return 0 if this node now has them."""
+    """Copy the TLS certificates that this node needs to connect to remote nodes.
+
+    They are fetched from another cluster member. Return 0 if this node now has them.
+    """
     try:
         members = LiveBackend().client().state().members
         return exit_codes.OK if fetch(NodeDirectories.from_environment().config, members) else exit_codes.NO_SUCH

@@ -14,9 +14,9 @@ ASK_S_MAX = 5.0
 
 
 def ask_heartbeat(refused: int) -> Status | None:
-    """Return heartbeat's status, or None if it is not running.
+    """Return the heartbeat daemon's status, or None if it is not running.
 
-    Raise Failure with code `refused` if access is denied.
+    If access is denied, raise Failure with the exit code passed in `refused`.
     """
     try:
         with BlockingConnection(NodeDirectories.from_environment().heartbeat_socket, timeout_s=ASK_S_MAX) as connection:

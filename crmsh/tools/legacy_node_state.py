@@ -15,9 +15,11 @@ _MEMBER, _ONLINE = "in_ccm", "crmd"
 
 
 def convert_timestamps(answer: Element) -> None:
-    """Replace the `in_ccm` and `crmd` timestamps in node states with legacy values, such as `true` and `online`.
+    """Replace the `in_ccm` and `crmd` timestamps in `node_state` elements with legacy values, such as `true` and
+    `online`.
 
-    A pending node keeps its timestamp, because the scheduler needs it if the output is used as its input.
+    A pending node keeps its timestamp, because the result may later be passed to the scheduler, which needs that
+    timestamp.
     """
     for state in answer.iter("node_state"):
         since, online = state.get(_MEMBER), state.get(_ONLINE)

@@ -22,7 +22,10 @@ SECONDS_MAX = 1900
 
 
 def main() -> int:
-    """Run the drill, print the result as JSON and return the exit code."""
+    """Run the nightly drill, which predicts the effects of possible failures.
+
+    Print the result as JSON and return the exit code.
+    """
     signal.alarm(SECONDS_MAX)
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")  # be the OOM killer's first choice

@@ -14,7 +14,7 @@ from manage.actions.remote_node_requests import JoinedMachine
 
 
 def main() -> None:
-    """Relay a health inspection to a remote or guest node.
+    """Ask a remote or guest node to run health checks.
 
     Read the node and the request from standard input, and write the node's answer to standard output, both as JSON.
     """

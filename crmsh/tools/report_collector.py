@@ -114,7 +114,10 @@ class NodeCollector:
         self._write(INCIDENTS, msgspec.json.encode(account).decode())
 
     def _cib(self) -> None:
-        """Write the live CIB, or else the stored one, as XML and in crm syntax, and write the status if available."""
+        """Add the CIB to the report, both as XML and in crm syntax.
+
+        Use the copy on disk if the live CIB is unavailable. Also add the cluster status, if it is available.
+        """
         backend = self._backend
         try:
             data = backend.read()
@@ -137,7 +140,9 @@ class NodeCollector:
         self._write_generated("configuration.txt", lambda: configuration_text(data))
 
     def _earlier_versions(self) -> None:
-        """Copy the archived configurations from the time range, and the last one before it."""
+        """Add the archived CIB versions from the report's time range to the report, together with the last version from
+        before that range.
+        """
         since, until = self._request.since, self._request.until
         try:
             for each in archived(self._directories.cib) if self._directories.cib.is_dir() else ():

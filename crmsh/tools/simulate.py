@@ -16,9 +16,10 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def command() -> NoReturn:
-    """Run crm_simulate and exit without interpreter shutdown, which takes as long as a scheduler run.
+    """Run crm_simulate, then exit the process immediately.
 
-    All files are flushed and closed by then. Garbage collection is disabled, because nearly all objects live until
+    Python's normal shutdown is skipped because it would take as long as the scheduler run itself. This is safe, as all
+    files are already flushed and closed. Garbage collection is also disabled, because nearly all objects live until
     exit.
     """
     gc.disable()

@@ -119,7 +119,10 @@ def _answer(call: ToolCall) -> int:
 
 
 def _node(call: ToolCall, key: str) -> str:
-    """Return the configured name of the node that an option gives by id or case-insensitive name."""
+    """Return the CIB's name for the node given in the command-line option `key`.
+
+    The option may hold a node id, or a name in any letter case.
+    """
     word = call.given.get(key)
     by_id = call.given.has("as-node-id")
     if word in ("", "*", "all"):

@@ -7,9 +7,9 @@ from host.install import unit_stop_hooks
 
 
 def main(unit: str) -> None:
-    """Propagate the stop of the systemd unit `pacemaker` to the unit `heartbeat`, or the reverse.
+    """When one of the systemd units `pacemaker` and `heartbeat` stops, stop the other too.
 
-    An error from systemd is logged but does not fail the unit.
+    An error from systemd is logged, but does not put the unit in the failed state.
     """
     if unit == unit_stop_hooks.PACEMAKER:
         refusal = unit_stop_hooks.on_pacemaker_stop()

@@ -14,7 +14,10 @@ __all__ = ["elements_at", "literal", "named_node"]
 
 
 def elements_at(client: Client, xpath: str, tag: str, *, no_children: bool = False) -> list[Element]:
-    """Return the `tag` elements at or below an XPath's matches, if any. Raise ClientError if the query fails."""
+    """Run an XPath query on the CIB, and return all elements named `tag` among the matches and their descendants.
+
+    The result is empty if nothing matches. Raise ClientError if the query fails.
+    """
     try:
         found = parse_xml(client.query(xpath, no_children=no_children))
     except ClientError as error:

@@ -90,7 +90,10 @@ class ProcessAttributes:
 
 
 def _set_limit(which: int, wanted: tuple[int, int], own: tuple[int, int]) -> None:
-    """Set a resource limit. Keep the current hard limit if this process may not raise it."""
+    """Set one of this process's resource limits (rlimits) to `wanted`.
+
+    Keep the current hard limit if the process is not permitted to raise it.
+    """
     try:
         resource.setrlimit(which, wanted)
     except ValueError:

@@ -35,7 +35,10 @@ GC_THRESHOLD = 50_000
 
 
 def _stamp() -> tuple[int, int]:
-    """Return a value that changes when the package is reinstalled, which makes the loaded code obsolete."""
+    """Return a value that changes whenever Pacekeeper is reinstalled.
+
+    The tool server uses it to detect that it is running outdated code.
+    """
     try:
         found = os.stat(__file__)
     except OSError:

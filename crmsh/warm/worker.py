@@ -54,10 +54,11 @@ class LaunchedCall:
 def handle_call(
     connection: socket.socket, tools: Mapping[str, Main], likeness: ProcessAttributes, taken: Callable[[], object]
 ) -> None:
-    """Run one command-line tool in this pre-forked worker for the connected launcher program, and then exit.
+    """Run one command-line tool in this pre-forked worker, then exit.
 
-    `taken` is called first, to mark the worker as busy. If the request is declined before the process has changed, the
-    function returns instead of exiting. Raise OSError if the launcher has disconnected.
+    The request comes over `connection` from the launcher, the small program that the user ran. The callback `taken` is
+    called first, to mark the worker as busy. If the worker declines the request before changing its own process state,
+    the function returns instead of exiting. Raise OSError if the launcher has disconnected.
     """
     connection.settimeout(REQUEST_TIMEOUT_S)
     connection.sendall(GREETING)
@@ -108,7 +109,9 @@ def _receive(connection: socket.socket) -> LaunchedCall:
 
 
 def _adopt_environment(request: LaunchedCall, errors: str) -> None:
-    """Adopt the launcher's streams, working directory, umask, environment and arguments."""
+    """Give this worker the standard streams, working directory, umask, environment and arguments of the process that
+    asked it to run a tool.
+    """
     _put_in_place(request.descriptors[:3])
     os.fchdir(request.descriptors[3])
     for descriptor in request.descriptors:
@@ -126,9 +129,9 @@ def _adopt_environment(request: LaunchedCall, errors: str) -> None:
 
 
 def release_streams() -> None:
-    """Release the calling process's standard streams and working directory.
+    """Make this worker release the standard streams and working directory that it took over from its client.
 
-    The caller may be waiting for EOF on the streams, or may want to unmount the directory.
+    The client may be waiting for EOF on the streams, or may want to unmount the directory.
     """
     os.chdir("/")
     nowhere = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
@@ -137,7 +140,10 @@ def release_streams() -> None:
 
 
 def _close_all_but(kept: int) -> None:
-    """Close the tool's files before the caller continues, since this process may take a moment to exit."""
+    """Close all file descriptors except the standard streams and `kept`.
+
+    The worker may take a moment to exit, and must not hold the tool's files open once its client has continued.
+    """
     for name in os.listdir("/proc/self/fd"):
         if int(name) > 2 and int(name) != kept:
             with suppress(OSError):  # the descriptor used for the listing is already closed
@@ -204,9 +210,10 @@ _watched: socket.socket | None = None
 
 
 def _watch(connection: socket.socket | None) -> None:
-    """Start forwarding the signals that the tool's launcher reports over `connection`, using SIGIO.
+    """Start or stop relaying signals to the tool in this worker.
 
-    Pass None to stop forwarding.
+    The client process reports each signal that it receives over `connection`, which wakes the worker through SIGIO.
+    Pass None to stop relaying.
     """
     global _watched
     _watched = connection
@@ -218,7 +225,7 @@ def _watch(connection: socket.socket | None) -> None:
 
 
 def _forward_signals(*_signal: object) -> None:
-    """Forward the launcher's signals to this process and its children."""
+    """Deliver the signals that the client process has received to this worker and its children."""
     if _watched is None:
         return
     try:

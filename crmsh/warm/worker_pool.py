@@ -19,8 +19,9 @@ _PID = struct.Struct("i")
 
 
 def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: int) -> None:
-    """Maintain a pool of `ready` idle worker processes for running tools, until the descriptor `end` becomes
-    readable.
+    """Keep idle worker processes available to run command-line tools.
+
+    `ready` is the number of idle workers to maintain. Return when the file descriptor `end` becomes readable.
     """
     taken, taker = os.pipe()
     end_of_all, lifeline = os.pipe()

@@ -39,7 +39,10 @@ def with_active_key(data: bytes, keys: AuthKeys, number: int) -> bytes:
 
 
 def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
-    """Return the file content with all keys removed except `but`, which must be active. Raises CannotChange."""
+    """Return the content of authkeys with all keys removed except one.
+
+    The argument `but` is the number of the key to keep, which must be the active key. Raises CannotChange.
+    """
     if but != keys.active.number:
         raise CannotChange(
             f"cannot remove the other keys: the active key on this node is {keys.active.number}, not {but}"

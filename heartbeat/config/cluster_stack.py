@@ -19,9 +19,10 @@ _BYTES_MAX = 64
 
 
 def recorded_engine(state: Path) -> Engine:
-    """Return the recorded cluster stack, or "heartbeat" if there is no record, as with earlier versions.
+    """Return the cluster stack that this node must use, as saved in its state directory.
 
-    Raises OSError, or ValueError if the file's content is invalid.
+    Default to "heartbeat" (the native stack) if the file is missing, because earlier releases did not write it. Raises
+    OSError, or ValueError if the file's content is invalid.
     """
     path = state / FILE_NAME
     try:

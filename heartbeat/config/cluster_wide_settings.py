@@ -16,7 +16,10 @@ STARTUP_ONLY = ("auto_failback", "wait_for_all")
 
 
 def settings_of(running: HaConfig, file: HaConfig) -> tuple[Setting, ...]:
-    """Return each cluster-wide setting with its active value and its value in the file."""
+    """Return the ha.cf settings that must be equal on all nodes.
+
+    For each, give the value that the daemon is using and the value now in the file.
+    """
     in_force, in_file = cluster_wide_values(running), cluster_wide_values(file)
     return tuple(
         Setting(name, value if name in STARTUP_ONLY else in_force[name], value) for name, value in in_file.items()
@@ -55,7 +58,11 @@ def _duration(ms: int) -> str:
 
 
 def differences(values: Mapping[str, Mapping[str, str]]) -> Iterator[tuple[str, str]]:
-    """Yield each directive that differs between nodes, with a message. Nodes that do not report it are skipped."""
+    """Compare the nodes' ha.cf settings.
+
+    Yield each directive whose value differs, with a message that describes the difference. A node that reported no
+    value for a directive is left out of that comparison.
+    """
     for name in dict.fromkeys(name for own in values.values() for name in own):
         having: dict[str, list[str]] = {}
         for node in sorted(values):

@@ -43,7 +43,10 @@ class Entry:
 
 @dataclass(slots=True)
 class Section:
-    """A brace-delimited section from `line` to `end`. The whole file is represented by a section without a name."""
+    """A section of corosync.conf, such as `totem { ... }`.
+
+    `line` and `end` are its first and last line numbers. The whole file is represented by a section without a name.
+    """
 
     name: str
     line: int
@@ -52,14 +55,14 @@ class Section:
     sections: list["Section"] = field(default_factory=list)
 
     def below(self, path: str) -> list["Section"]:
-        """Return all sections at a dotted path, in file order."""
+        """Return all subsections that match a dotted path, such as `nodelist.node`, in file order."""
         found = [self]
         for name in filter(None, path.split(".")):
             found = [each for section in found for each in section.sections if each.name == name]
         return found
 
     def all(self, path: str) -> list[str]:
-        """Return all values at a dotted path."""
+        """Return all values that match a dotted path, such as `nodelist.node.name`."""
         place, _, key = path.rpartition(".")
         return [entry.value for section in self.below(place) for entry in section.entries if entry.key == key]
 
@@ -179,7 +182,10 @@ def _with_parent_sections(text: str, place: str) -> str:
 
 
 def with_entry(text: str, section: Section, key: str, value: str) -> str:
-    """Return the text with an entry of `section` replaced, or appended if it is new. Raises BadConf."""
+    """Return the text of corosync.conf with `key` set to `value` in `section`.
+
+    An existing entry is replaced, and a new one is appended. Raises BadConf.
+    """
     lines, said = _lines(text), _format_entry(key, value)
     present = [entry for entry in section.entries if entry.key == key]
     for entry in present:
@@ -192,9 +198,9 @@ def with_entry(text: str, section: Section, key: str, value: str) -> str:
 
 
 def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]) -> str:
-    """Return the text with a section added after the last one of that name, or at the end of `outer`.
+    """Return the text of corosync.conf with a new section called `name` inside the section `outer`.
 
-    Raises BadConf.
+    It follows the last section of the same name or, if there is none, goes at the end of `outer`. Raises BadConf.
     """
     lines = _lines(text)
     indent = _inner_indent(lines, outer)

@@ -95,7 +95,7 @@ class HaConfig:
         )
 
     def for_import(self) -> ForImport:
-        """Return the settings that are imported into the CIB together with haresources."""
+        """Return the ha.cf settings that are needed to convert a classic haresources configuration into a CIB."""
         return ForImport(self.nodes, self.auto_failback, self.stonith)
 
 
@@ -152,7 +152,7 @@ def parse_ha_cf(data: bytes, path: Path, local_node: str) -> HaConfigResult:
 
 @dataclass(slots=True)
 class _Parser:
-    """Collects values and problems line by line."""
+    """Parses ha.cf line by line, collecting its settings and any errors or warnings."""
 
     path: Path
     problems: list[Problem] = field(default_factory=list)
@@ -248,7 +248,10 @@ class _Parser:
             self.report("warning", 0, "auto_failback is not set; using 'legacy', which is the same as 'on'")
 
     def _check_for_corosync(self) -> None:
-        """Report and discard the node, link, timeout and quorum directives that corosync.conf replaces."""
+        """Report and discard the ha.cf directives that do not apply when the cluster runs on Corosync.
+
+        Nodes, links, timeouts and quorum are then configured in corosync.conf.
+        """
         draft = self.draft
         for name, line in draft.seen.items():
             if name in IGNORED_WITH_COROSYNC:
@@ -260,7 +263,10 @@ class _Parser:
         draft.durations = {name: value for name, value in draft.durations.items() if name not in IGNORED_WITH_COROSYNC}
 
     def _normalise_case(self, local_node: str) -> None:
-        """Convert node names to lower case, as classic Heartbeat does, if that makes the local node's name match."""
+        """Convert the node names in ha.cf to lower case, as classic Heartbeat does.
+
+        Do so only if this is needed for one of them to match the local host name.
+        """
         draft = self.draft
         names = [name for name, _ in draft.nodes]
         if local_node in names or local_node not in [name.lower() for name in names]:

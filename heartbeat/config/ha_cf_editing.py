@@ -19,8 +19,9 @@ class CannotChange(ValueError):
 def without_node(text: str, node: str, addresses: Collection[str] = (), own: Iterable[tuple[str, str]] = ()) -> str:
     """Return the text of ha.cf with a node removed from the `node`, `stonith_host` and `ucast` lines.
 
-    A link's only remaining `ucast` line is kept, because lines for new nodes are inserted after it. That line gets this
-    node's own address instead, if `own`, a list of (device, address) pairs, has one for the link.
+    The last `ucast` line of a link is never deleted, because it marks where the lines for future nodes go. Instead, its
+    address is replaced by the local node's address on that link, if known. `own` lists the local (device, address)
+    pairs.
     """
     lines = [_without(line, node) for line in _lines(text)]
     leaving = [node, *map(canonical_address, addresses)]
@@ -113,10 +114,10 @@ def without_directives(text: str, names: Collection[str]) -> str:
 
 
 def _device_here(lines: list[str], address: str) -> str:
-    """Return the local interface through which to reach a new node's `address`, or an empty string.
+    """Return the local interface through which to reach a new node's `address`, or "" if none is found.
 
-    This is the interface whose `ucast` addresses share the longest prefix with it. Interface names can differ between
-    nodes, so the name used by the new node may not apply here.
+    Choose the interface whose existing `ucast` addresses share the longest prefix with `address`. The new node's own
+    interface name cannot be used, because names can differ between nodes.
     """
     near: dict[str, int] = {}
     for index, device, _ in _ucast_lines(lines):
@@ -126,7 +127,10 @@ def _device_here(lines: list[str], address: str) -> str:
 
 
 def _add_address(lines: list[str], device: str, address: str) -> None:
-    """Insert a `ucast` line after the last line with the same device and address family, once for each port."""
+    """Add `ucast` lines for `address` to the lines of ha.cf, one for each UDP port in use on `device`.
+
+    Each goes after the last existing line with the same device and address family.
+    """
     found = _ucast_lines(lines)
     ports = {index: port for index, its, port in found if its == device}
     if not ports:

@@ -84,7 +84,10 @@ def device(word: str) -> str:
 
 
 def host(word: str) -> str:
-    """Parse a unicast address or host name. A link-local address may have a zone. Raises BadValue."""
+    """Parse a unicast address or host name.
+
+    An IPv6 link-local address may have an interface suffix, such as `%eth0`. Raises BadValue.
+    """
     address = parsed(word)
     if address is None:
         looks_like_number = word.replace(".", "").isdigit()
@@ -107,7 +110,10 @@ def host(word: str) -> str:
 
 
 def host_anywhere(word: str) -> str:
-    """Parse an address or host name, requiring a zone on a link-local address. Raises BadValue."""
+    """Parse an address or host name for which no interface is given separately.
+
+    An IPv6 link-local address must therefore have an interface suffix, such as `%eth0`. Raises BadValue.
+    """
     found = host(word)
     if is_link_local(found) and not zone_of(found):
         raise BadValue(word, f"a link-local address with its interface, such as {found}%eth0")
@@ -115,7 +121,10 @@ def host_anywhere(word: str) -> str:
 
 
 def host_on(word: str, interface: str) -> str:
-    """Parse an address or host name on `interface`, and return it without a zone. Raises BadValue."""
+    """Parse the address or host name of a peer that is reached through `interface`.
+
+    Return it without any interface suffix, such as `%eth0`. Raises BadValue.
+    """
     found = host(word)
     if zone_of(found) not in ("", interface):
         raise BadValue(

@@ -28,10 +28,11 @@ def disconnection(node: str, lost: list[str]) -> str:
 
 
 def key_conflicts(trials: Mapping[str, FilesTaken]) -> dict[str, str]:
-    """Return an error for each member that would lose contact with others by loading its new authkeys first.
+    """Check whether the members can reload authkeys without losing contact, and return an error for each member that
+    cannot.
 
-    Members never switch keys at the same instant, so even identical new files must be compatible with the keys now in
-    use.
+    Members never reload at exactly the same time. Each member's new keys must therefore work with the keys that the
+    others still use, even if all the new files are identical.
     """
     running = {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
     conflicts = {}

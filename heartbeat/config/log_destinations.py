@@ -12,7 +12,7 @@ def agents_log(config: HaConfig, directories: NodeDirectories, node: str) -> dic
     """Return the environment variables that make resource agents log to the same destinations as the daemon.
 
     `ha_log` and `ha_debug` in the agents' shell library read these variables. Without them, agents log to standard
-    error, of which only the end is kept, and only for failed operations.
+    error and most messages are lost, because the cluster keeps only the last output of failed operations.
     """
     logfile = logfile_of(config, directories)
     places = {"HA_LOGFILE": logfile, "HA_DEBUGLOG": config.debugfile}

@@ -28,9 +28,10 @@ class ConfigComparison:
 
 
 def compare_config(running: HaConfig, file: HaConfig, *, times: bool = False) -> ConfigComparison:
-    """Compare the running configuration with a changed ha.cf.
+    """Compare the running configuration with a changed ha.cf, and return which changes a reload can apply and which
+    need a restart.
 
-    New timeouts are applied only if `times` is set, which means that all nodes are changing them together.
+    Changed timeouts are applied only if `times` is true. Set it only when all nodes change their timeouts together.
     """
     changed = [name for name in _SET_TOGETHER if times and getattr(running, name) != getattr(file, name)]
     running = replace(running, **{name: getattr(file, name) for name in changed})

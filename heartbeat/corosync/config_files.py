@@ -36,7 +36,10 @@ _STARTUP_OPTIONS = VoteFlag.LAST_MAN_STANDING | VoteFlag.AUTO_TIE_BREAKER | Vote
 
 
 def read_conf(path: Path) -> str:
-    """Read corosync.conf, up to just over the parser's size limit. Raises OSError."""
+    """Read corosync.conf.
+
+    Reading stops just past the maximum allowed size, so that the parser can reject an oversized file. Raises OSError.
+    """
     with path.open("rb") as file:
         return decoded(file.read(BYTES_MAX + 1))
 
@@ -78,9 +81,9 @@ def _test_run(conf: bytes) -> list[str]:
 
 
 def replace_files(change: PutRingFiles, node: str, lock: WrappingKeyPair, *, trial: bool) -> tuple[str, ...]:
-    """Replace corosync.conf and the key file, and return any errors.
+    """Replace this node's corosync.conf and Corosync key file, and return any errors.
 
-    With `trial`, only validate the change. Corosync is not reloaded yet.
+    With `trial`, only validate the change. Reloading Corosync is a separate step.
     """
     try:
         new = parse(decoded(change.conf))
@@ -117,10 +120,10 @@ def _own_id() -> int:
 
 
 def _reload_without(leaving: int) -> None:
-    """Reload Corosync once the node that is being removed has left the ring.
+    """Wait until the node with id `leaving` has left the Corosync ring, then reload corosync.conf.
 
-    The client that requested the removal may be gone by then. An earlier reload would stall the ring until the removed
-    node timed out.
+    Reloading earlier would stall the ring until that node timed out. The reload is not left to the client that
+    requested the removal, because that client may have gone by then.
     """
     until = time.monotonic() + _LEAVES_S_MAX
     with suppress(CorosyncError), Cmap() as cmap, Cfg() as cfg:
@@ -201,7 +204,10 @@ def _device(flags: VoteFlag) -> DeviceState:
 
 
 def not_in_force(root: Section, keys: Mapping[str, Value]) -> Iterator[str]:
-    """Yield the membership and quorum settings that differ between the file and the running Corosync's `keys`."""
+    """Yield the membership and quorum settings in corosync.conf that the running Corosync is not using.
+
+    `keys` holds the running Corosync's cmap values.
+    """
     said = {f"totem.{entry.key}": entry.value for section in root.below("totem") for entry in section.entries}
     said |= {path: value for path, value in root.paths() if path.startswith("quorum.")}
     for number, node in enumerate(root.below("nodelist.node")):

@@ -187,9 +187,9 @@ class GroupHandle(_Worker):
                 self._wait_for_input(None if is_taken else again_s, descriptor)
 
     def _send_some(self, group: Group) -> bool:
-        """Send queued messages to the process group, up to the limit on messages in transit.
+        """Send queued messages to the Corosync process group, stopping when too many are awaiting delivery.
 
-        Return False if Corosync asked for a retry.
+        Return False if Corosync is busy and the send must be retried.
         """
         while self._outbox and self._under_way < UNDER_WAY_MAX and not self._is_closed:
             if not group.send(self._outbox[0]):
@@ -205,9 +205,9 @@ class GroupHandle(_Worker):
 
 
 class QuorumHandle(_Worker):
-    """A thread that reports quorum changes and polls votequorum to check that Corosync is responsive.
+    """A thread that reports Corosync quorum changes to the daemon and checks that Corosync still responds.
 
-    Votequorum is the only service that responds while a ring is forming.
+    The check polls the votequorum service, because no other service answers while a new ring is forming.
     """
 
     def __init__(

@@ -25,7 +25,7 @@ class RingNode(msgspec.Struct, frozen=True):
 class RingSettings(msgspec.Struct, frozen=True):
     """The settings of the running Corosync.
 
-    They are also delivered as an event when Corosync reloads its configuration.
+    An instance also serves as the event that announces new settings after Corosync has reloaded its configuration.
     """
 
     node: int
@@ -40,7 +40,7 @@ class RingSettings(msgspec.Struct, frozen=True):
 
     @property
     def timeouts(self) -> Timeouts:
-        """The timeouts that follow from these settings."""
+        """The cluster timeouts derived from these Corosync settings."""
         return Timeouts(self.token_ms, self.consensus_ms, self.device_ms)
 
 
@@ -52,7 +52,10 @@ class Departure(msgspec.Struct, frozen=True):
 
 
 class GroupChanged(msgspec.Struct, frozen=True, tag=True):
-    """The process group's membership changed. The first such event after `JoinGroup` includes this process."""
+    """Event: the membership of the Corosync process group changed.
+
+    After this process joins the group, the first such event lists it as a member.
+    """
 
     members: tuple[Process, ...]
     left: tuple[Departure, ...] = ()
@@ -66,7 +69,10 @@ class RingChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class GroupDelivered(msgspec.Struct, frozen=True, tag=True):
-    """The process group delivered a message in agreed order. A node also receives its own messages."""
+    """Event: a message arrived from the Corosync process group.
+
+    All nodes, including the sender, receive messages in the same order.
+    """
 
     sender: Process
     message: GroupMessage
@@ -85,7 +91,10 @@ class QuorumSaid(msgspec.Struct, frozen=True, tag=True):
 
 
 class LastWordHeard(msgspec.Struct, frozen=True, tag=True):
-    """A crash announcement arrived for a node whose heartbeat daemon has died (`heartbeat.last_words`)."""
+    """Event: a helper process on a node announced that the node's heartbeat daemon has crashed.
+
+    See `heartbeat.last_words`.
+    """
 
     word: LastWord
 
@@ -130,7 +139,11 @@ class LeaveGroup(msgspec.Struct, frozen=True, tag=True):
 
 
 class Multicast(msgspec.Struct, frozen=True, tag=True):
-    """Send a message to the process group in agreed order, after all earlier ones. The I/O shell handles retries."""
+    """A request to send a message to the Corosync process group.
+
+    All members receive it in the same order, after this node's earlier messages. The code that performs the request
+    retries if Corosync is busy.
+    """
 
     message: GroupMessage
 

@@ -150,7 +150,10 @@ class _Handle:
         return self._call_with_retry(function, self._handle, *arguments, unless=unless)
 
     def _call_with_retry(self, function: str, *arguments: object, unless: int = Code.OK) -> bool:
-        """Call a library function, retrying while Corosync is busy. Return False if it fails with the code `unless`."""
+        """Call a Corosync library function, retrying while Corosync is busy.
+
+        `unless` is an expected error code, for which False is returned instead of raising an exception.
+        """
         while (code := self._call(function, *arguments)) == Code.TRY_AGAIN:
             time.sleep(_AGAIN_S)
         if code not in (Code.OK, unless):
@@ -205,7 +208,10 @@ class Cmap(_Handle):
         return {name: value for name in keys if (value := self.get(name)) is not None}
 
     def track(self, prefix: str, changed: Callable[[], None]) -> None:
-        """Make `dispatch` call `changed` whenever a key that starts with `prefix` changes."""
+        """Subscribe to changes of the cmap keys that start with `prefix`.
+
+        The `dispatch` method then runs the callback `changed` for each change.
+        """
         notify = _CmapNotify(lambda *_: self._called.append(changed))
         self._kept.append(notify)
         self._ask("track_add", prefix.encode(), _CMAP_ALL_BELOW, notify, None, byref(c_uint64()))
@@ -281,9 +287,10 @@ class Cfg(_Handle):
         )
 
     def first_address(self, node: int) -> str:
-        """Return a node's address on its first link, or an empty string for an unknown node.
+        """Return a node's address on its first Corosync link, or "" for an unknown node.
 
-        The library returns corrupt addresses for further links if they use another address family.
+        The other links are not read, because the library returns corrupt addresses for them if their address family
+        differs from the first link's.
         """
         count, found = c_int(), (_NodeAddress * LINKS_MAX)()
         self._ask("get_node_addrs", c_uint32(node), c_size_t(LINKS_MAX), byref(count), found, unless=Code.NOT_EXIST)
@@ -299,7 +306,7 @@ class Cfg(_Handle):
             raise CorosyncError("cannot stop Corosync while Pacekeeper or DLM is using it; stop them first", Code.BUSY)
 
     def veto_shutdowns(self) -> None:
-        """Make `dispatch` veto requests to shut Corosync down."""
+        """Subscribe to Corosync's shutdown requests, so that the `dispatch` method can refuse them."""
         self._ask("trackstart", c_uint8(0))
 
     def _refuse_shutdown(self) -> None:
@@ -384,7 +391,8 @@ class Quorum(_Handle):
     def __init__(self, said: Callable[[RingId, bool], None]) -> None:
         """Subscribe to Corosync's quorum notifications.
 
-        `dispatch` calls `said` with the current quorum state, and then on every change.
+        The callback `said` receives the current quorum state first, and then every change. It is run by the `dispatch`
+        method.
         """
 
         def notify(_handle: int, quorate: int, ring: _RingId, *_: object) -> None:
@@ -470,7 +478,11 @@ class Group(_Handle):
         return node.value
 
     def join(self) -> bool:
-        """Join the group. Return False if Corosync is busy or still lists an earlier handle of this process."""
+        """Join the Corosync process group.
+
+        Return False if the call must be retried, because Corosync is busy or still lists this process's previous
+        connection as a member.
+        """
         try:
             return self._try("join", byref(self._name))
         except CorosyncError as error:

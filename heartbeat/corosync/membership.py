@@ -32,7 +32,9 @@ class Agreed(msgspec.Struct, frozen=True):
 
 
 class Succession(msgspec.Struct, frozen=True):
-    """The members of the previous view that left cleanly or were lost."""
+    """The nodes that dropped out in a membership change, divided into those that left cleanly and those that
+    were lost.
+    """
 
     left: tuple[str, ...]
     lost: tuple[str, ...]
@@ -46,9 +48,10 @@ class GroupViews:
     """
 
     def __init__(self, me: Member, node: int, voted: int) -> None:
-        """Create the membership tracker for this node.
+        """Create this node's membership tracker.
 
-        It proposes only membership view numbers greater than `voted`.
+        Successive memberships are numbered. `voted` is the highest number that this node has already proposed, and all
+        its new proposals use higher numbers.
         """
         self._me = me
         self._node = node
@@ -78,7 +81,7 @@ class GroupViews:
 
     @property
     def peers(self) -> dict[int, Standing]:
-        """The latest status message from the newest incarnation of each other node."""
+        """The latest status message from each other node. If a node has restarted, only its newest run counts."""
         by_age = sorted(self._said.items(), key=lambda said: said[1].sender.generation)
         return {process.node: standing for process, standing in by_age if process.node != self._node}
 
@@ -88,7 +91,8 @@ class GroupViews:
         return tuple(sorted(self._ignored))
 
     def incarnation_of(self, process: Process) -> Member | None:
-        """Return the node name and generation of a process in the Corosync group.
+        """Return which node a process in the Corosync group belongs to, and the generation number that identifies that
+        node's current run.
 
         Return None if the process has sent no status message or is being ignored.
         """
@@ -122,7 +126,7 @@ class GroupViews:
         return process in self._turns and process not in self._ignored
 
     def ignore(self, process: Process, now: Milliseconds) -> None:
-        """Ignore a process until it has left the group."""
+        """Discard all messages from a member of the Corosync process group until it has left the group."""
         if process in self._turns:
             self._ignored.add(process)
             self._count_nodes()
@@ -147,10 +151,10 @@ class GroupViews:
         self.record_activity(process)
 
     def record_activity(self, process: Process, *, is_busy: bool = False) -> None:
-        """Record that a group member sent a message, so that it is not declared unresponsive.
+        """Record that a member of the Corosync process group sent a message, so that it is not declared unresponsive.
 
-        The message does not count if the member has yet to match this node's membership proposal, unless the member is
-        still sending a fragmented message (`is_busy`).
+        A member that has not caught up with this node's latest membership proposal still counts as silent. The
+        exception is a member that is in the middle of sending a fragmented message (`is_busy`).
         """
         standing = self._said.get(process)
         theirs = standing.proposal.number if standing is not None and standing.proposal is not None else 0
@@ -158,8 +162,9 @@ class GroupViews:
             self._turns[process] = 0
 
     def complete_round(self) -> tuple[Process, ...]:
-        """Count one completed round of status messages, and return the group members that have been silent for too
-        many.
+        """Record that one periodic round of status messages has finished.
+
+        Return the members of the Corosync process group that have now been silent for too many rounds.
         """
         for process in self._turns:
             self._turns[process] += 1
@@ -177,35 +182,39 @@ class GroupViews:
 
     @property
     def is_settled(self) -> bool:
-        """Whether the membership view in effect is the last one that this node proposed, so that no change is
-        pending.
+        """Whether no membership change is pending, meaning that this node's latest proposed membership is already in
+        effect.
         """
         return self.view is not None and self.proposal is not None and self.proposal.number == self.view.number
 
     @property
     def proposed(self) -> int:
-        """The number of the membership view that this node currently proposes, or 0.
+        """The sequence number of the membership that this node currently proposes, or 0 if it proposes none.
 
-        No other view can be installed without a new proposal.
+        Only that membership can take effect here until the node makes a new proposal.
         """
         return 0 if self.proposal is None else self.proposal.number
 
     def names_only(self, incarnations: Collection[Member], nodes: tuple[int, ...]) -> bool:
-        """Return whether the current incarnation of every node in `nodes` is one of `incarnations`."""
+        """Return whether all the Corosync node IDs in `nodes` belong to members listed in `incarnations`.
+
+        A node that has restarted since it was listed does not match.
+        """
         there = {node: standing.sender for node, standing in self.peers.items()} | {self._node: self._me}
         return all(there.get(node) in incarnations for node in nodes)
 
     def renew(self) -> None:
-        """Force agreement on a new membership view, even with the same members.
+        """Make the nodes agree on a new membership, even if the members stay the same.
 
-        Call this when the guarantees of the current view can no longer be met.
+        Call this when a guarantee of the current membership, such as reliable message delivery, is broken.
         """
         self._is_void = True
 
     def number_due(self) -> int | None:
-        """Return the number of the membership view that this node should propose now, or None.
+        """Return the sequence number for this node's next membership proposal, or None if no proposal is needed.
 
-        This is a peer's higher number if there is one, or the next number after a membership change.
+        If a peer has proposed a higher number than this node, use that number. Otherwise, if the membership has
+        changed, use this node's last number plus one.
         """
         nodes = self.nodes
         if self.ring is None or self._node not in nodes:
@@ -218,9 +227,10 @@ class GroupViews:
         return last + 1 if mine is None or self._is_void or (mine.ring, mine.nodes) != (self.ring, nodes) else None
 
     def propose(self, number: int, *, writes: bool) -> None:
-        """Propose a new membership view.
+        """Propose a new cluster membership with the sequence number `number`.
 
-        Its `number` must already be stored on disk. No view with a lower number is installed afterwards.
+        The caller must first save the number to disk. From then on, this node accepts no membership with a lower
+        number.
         """
         assert self.ring is not None
         companions = tuple(Companion(member, since) for member, since in self._since.items())
@@ -250,9 +260,10 @@ class GroupViews:
         }
 
     def install(self, view: View, now: Milliseconds) -> Succession:
-        """Put an agreed membership view into effect, and return the members that left or were lost.
+        """Put an agreed membership into effect, and return the members that left or were lost.
 
-        A member that has meanwhile been in a view without this node is reported as lost and as newly joined.
+        A peer that spent the intervening time in a partition without this node is treated as having been lost and
+        having rejoined.
         """
         assert self.proposal is not None
         said = self._proposed(self.proposal)
@@ -275,7 +286,9 @@ class GroupViews:
         return succession
 
     def _stayed(self, theirs: Proposal) -> bool:
-        """Return whether a peer has kept this node in every membership view since this node's current one."""
+        """Return whether a peer has counted this node as a member without interruption since this node's current
+        membership was formed.
+        """
         assert self.view is not None
         number = self.view.number
         return theirs.origin <= number or any(

@@ -39,7 +39,9 @@ DeliveryEffect = SessionEffect | Multicast
 
 @dataclass(slots=True)
 class _Inbox:
-    """The messages from one member that were received in the current view but are not yet delivered."""
+    """The messages received from one peer during the current membership that have not yet been passed to the
+    controller.
+    """
 
     serial: int = 0
     pieces: bytearray = field(default_factory=bytearray)
@@ -53,16 +55,17 @@ class _Inbox:
 
 
 class GroupDelivery:
-    """Delivers controller messages over Corosync exactly once, in order, and in the membership view of their sending.
+    """Delivers messages between controllers over Corosync, exactly once and in order.
 
-    If that fails, it emits `StreamBroken`, which ends the view.
+    A message is delivered only during the membership in which it was sent. If these guarantees cannot be kept, it emits
+    `StreamBroken`, which forces the nodes to agree on a new membership.
     """
 
     def __init__(self, me: Member, message_max: int, payload_max: int, patience_ms: int) -> None:
         """Set up the delivery of controller messages for this node.
 
-        A peer's TCP stream is considered broken if a message that the peer announced makes no progress for
-        `patience_ms`.
+        Peers announce large messages through Corosync and send them over TCP. If such a transfer stalls for
+        `patience_ms`, the TCP connection is considered broken.
         """
         self._me = me
         self._message_max = message_max
@@ -79,7 +82,10 @@ class GroupDelivery:
         """Messages for a view that this node has proposed and that other members have already installed."""
 
     def installed(self, view: View, now: Milliseconds) -> list[DeliveryEffect]:
-        """Switch to a newly installed view, dropping the undelivered messages of the previous view."""
+        """Switch message delivery to a new cluster membership.
+
+        Undelivered messages from the previous membership are dropped.
+        """
         self._view, self._serial = view, 0
         self._outbox.clear()
         self._inboxes = {member: _Inbox() for member in view.members if member != self._me}
@@ -152,10 +158,11 @@ class GroupDelivery:
     # receiving
 
     def carried(self, sender: Member, carried: Carried, proposed: int, now: Milliseconds) -> list[DeliveryEffect]:
-        """Handle a controller message, or a fragment of one, that the Corosync process group delivered.
+        """Handle a controller message, or a fragment of one, that arrived from the Corosync process group.
 
-        Corosync may deliver messages in a later ring than they were sent in, and may lose some in between. `proposed`
-        is the number of the last membership view that this node proposed. No later view can include this node.
+        Check for gaps, because Corosync may delay or lose messages when its ring changes. A message for a future
+        membership is kept only if that membership has the number `proposed`, which is this node's latest proposal. No
+        later membership can include this node.
         """
         number = 0 if self._view is None else self._view.number
         if carried.view > number:

@@ -27,8 +27,10 @@ class Process(msgspec.Struct, frozen=True, order=True, array_like=True):
 
 
 class Companion(msgspec.Struct, frozen=True, array_like=True):
-    """Part of a membership proposal: a member that has been in all of the sender's membership views since
-    view `since`.
+    """An entry in a membership proposal.
+
+    It states that the proposing node has been in the same partition as `member` ever since the membership numbered
+    `since`.
     """
 
     member: Member
@@ -53,7 +55,11 @@ class Proposal(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
-    """A node's status message. It is sent on each change, and periodically once the previous one has been delivered."""
+    """A node's status message to the Corosync process group.
+
+    The node sends one whenever its state changes. It also sends one periodically, provided that the previous one has
+    been delivered.
+    """
 
     sender: Member
     sequence: int
@@ -84,7 +90,10 @@ class Silent(msgspec.Struct, frozen=True, tag="x", array_like=True):
 
 
 class Unheard(msgspec.Struct, frozen=True, tag="u", array_like=True):
-    """Informs a node that it is being ignored, in case it missed the `Silent` message that excluded it."""
+    """A message that tells a node that its peers have declared it unresponsive and are ignoring it.
+
+    The node may have missed the original declaration (`Silent`).
+    """
 
     life: Member
 

@@ -86,7 +86,7 @@ GOODBYE_TIMER = "group.goodbye"
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     """The state machine for membership and messaging on Corosync.
 
-    It performs no I/O, but returns effects for the daemon or the simulator to perform.
+    It performs no I/O itself. It returns I/O requests (effects), which the daemon or the simulator carries out.
     """
 
     def __init__(
@@ -99,11 +99,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         message_max: int = MESSAGE_BYTES_MAX,
         payload_max: int = PAYLOAD_BYTES_MAX,
     ) -> None:
-        """Create the membership state machine from Corosync's settings and the node's saved state.
+        """Create the membership state machine from Corosync's settings (`ring`) and the node's saved state.
 
-        `initdead_ms` is how long to wait for starting nodes, including those on which only Corosync runs so far. `ring`
-        overrides the corresponding values in `settings`. `message_max` limits controller messages, and `payload_max`
-        limits payloads sent through the process group.
+        Where `ring` and `settings` both define a value, `ring` wins. `initdead_ms` is how long to wait for nodes that
+        are starting, including nodes that run Corosync but not yet Pacekeeper. `message_max` is the maximum size of a
+        controller message. `payload_max` is the maximum size of a single payload sent through Corosync.
         """
         self._timeouts = ring.timeouts
         promise = ResetPromise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
@@ -158,7 +158,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def quorum(self) -> Quorum:
-        """The quorum state of the current view."""
+        """The quorum state of the current cluster membership."""
         return self._quorum.result
 
     @property
@@ -172,9 +172,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._timeouts.silence_ms
 
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
-        """Return whether the watchdog may be fed.
+        """Return whether this node may keep feeding its watchdog, and so avoid a reset.
 
-        On Corosync, a quorate partition without a majority may also qualify.
+        On Corosync, this can be allowed even without a majority of the nodes, provided that the partition has quorum.
         """
         return super().may_feed_watchdog(now) or self._lease.holds(self._timeouts, now)
 
@@ -202,7 +202,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     # event handling
 
     def handle(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
-        """Handle one event and return the effects to perform, in order."""
+        """Update the membership state for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
         if self._lifecycle is Lifecycle.OVER:
             return []
         effects = self._dispatch(event, now)
@@ -327,11 +330,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [*effects, *self._notify_view_lost(reason, now)] if had_view else effects
 
     def _announce_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """Tell the peers that this node is leaving cleanly, and stay in the process group until that message is
-        delivered.
+        """Tell the peers that this node is shutting down cleanly.
 
-        Merely leaving the group does not count as a clean leave, and the peers could see it before this node's last
-        messages.
+        Stay in the Corosync process group until that message is delivered. Otherwise the peers could see the node leave
+        before they get the message, and would treat it as lost.
         """
         if not self._has_joined:
             return self._end(0, "this node left the cluster")
@@ -431,10 +433,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [Multicast(Silent(silent))] if silent else []
 
     def _declared_silent(self, processes: tuple[Process, ...], now: Milliseconds) -> list[CorosyncEffect]:
-        """Exclude the group members that a `Silent` message declares unresponsive.
+        """Handle a `Silent` message by excluding the process group members that it declares unresponsive.
 
-        Every node, including the sender, acts on the message only when Corosync delivers it. If two nodes declare each
-        other unresponsive, the first message therefore wins, and one of the nodes remains.
+        Every node, including the sender, waits for Corosync to deliver the message, so all act in the same order. If
+        two nodes accuse each other, only the first message takes effect, and only one node is excluded.
         """
         if self._process in processes:
             return self._rejoin("node.dropped", "the other nodes declared this node unresponsive", now)
@@ -450,9 +452,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
     def _start_round(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """Start the next round of status messages, unless the previous round is unfinished.
+        """Start the next periodic round of status messages, unless the previous round is unfinished.
 
-        No rounds are therefore counted while the Corosync ring is stalled.
+        A peer's silence is measured in rounds, so a stalled Corosync ring does not make peers appear unresponsive.
         """
         if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
             reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
@@ -494,10 +496,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     # views
 
     def _awaited(self, now: Milliseconds) -> tuple[str, ...]:
-        """Return the nodes that may still be starting, for which quorum should wait.
+        """Return the nodes to wait for before declaring quorum, because they may still be starting.
 
-        These are nodes that entered the ring within initdead and have not joined the view. During startup they also
-        include all nodes not seen yet, because machines boot at different speeds after a power failure.
+        These are nodes that joined the Corosync ring less than `initdead` ago and are not yet cluster members. While
+        this node is itself starting, it also waits for all nodes that it has not seen yet, because machines boot at
+        different speeds after a power failure.
         """
         # A quorate peer outside this view must not end the wait: this view would gain quorum and fence that peer.
         members = self.view.members if self.view is not None else ()
@@ -526,8 +529,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _postpones_proposal(self, now: Milliseconds) -> bool:
         """Return whether to postpone proposing a new membership.
 
-        A node that is shutting down and leaving resources running admits no new members. Nodes that start together wait
-        for each other, because every new membership triggers a DC election.
+        There are two reasons to do so. First, a node that is shutting down with its resources left running must not
+        admit new members. Second, nodes that start together wait for each other, because every new membership triggers
+        a DC election.
         """
         views = self._views
         if self._is_closed and self.view is not None:

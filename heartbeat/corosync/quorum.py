@@ -10,7 +10,9 @@ from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis
 
 
 class RingQuorum:
-    """Derives the current view's quorum from votequorum's latest notification."""
+    """Determines whether the current cluster membership has quorum, from the latest notification of Corosync's
+    votequorum service.
+    """
 
     def __init__(self) -> None:
         self.result = NO_QUORUM
@@ -26,10 +28,10 @@ class RingQuorum:
         """The view since which no change can have been acknowledged without this node's partition."""
 
     def record_notification(self, word: QuorumSaid) -> None:
-        """Record a votequorum notification.
+        """Record a quorum notification from Corosync.
 
-        A gain of quorum applies only to the ring that it names. A loss of quorum in a later ring applies to the current
-        view immediately.
+        If it grants quorum, it counts only for the Corosync ring that it names. If it reports that a newer ring has no
+        quorum, the current membership loses quorum immediately.
         """
         self._word = word
         if not word.quorate:
@@ -43,9 +45,10 @@ class RingQuorum:
         return self._word is not None and self._word.ring == ring
 
     def installed(self, agreed: Agreed, departed: tuple[str, ...]) -> None:
-        """Record a new view. It has no quorum until votequorum reports quorum for its ring.
+        """Record a new cluster membership.
 
-        `departed` lists the nodes that left or were lost since the last view, including any that have already returned.
+        It has no quorum until Corosync reports quorum for the corresponding ring. `departed` lists the nodes that left
+        or were lost since the previous membership, even if they have already returned.
         """
         if not self.result.config_writes or any(name in agreed.view.names for name in departed):
             self._history_since = agreed.view.number
@@ -58,17 +61,14 @@ class RingQuorum:
         self._agreed, self._granted, self.result = None, False, NO_QUORUM
 
     def evaluate(self, voters: tuple[str, ...], awaited: tuple[str, ...], *, device_decides: bool) -> Quorum:
-        """Compute and return the quorum state of the current membership.
+        """Return whether the current membership has quorum, and whether it may change the configuration.
 
-        A gain of quorum is delayed while the `awaited` nodes may be starting, so that they are not fenced for being
-        slightly late.
-
-        A quorum device or `last_man_standing` can give quorum to a minority of the nodes, but configuration changes
-        need more. They require a majority, or exactly half if the previous membership allowed changes. Any later
-        majority then includes one of those nodes.
-
-        `device_decides` means that a quorum device chooses between partitions, and that this membership includes every
-        node of its Corosync ring.
+        Quorum is not gained while the nodes in `awaited` may still be starting, so that they are not fenced for being
+        slightly late. Quorum alone does not allow configuration changes, because a quorum device or `last_man_standing`
+        can give quorum to a minority. Changes require a majority of the nodes, or exactly half if the previous
+        membership also allowed changes. This ensures that any later majority includes a node that has the changes. Set
+        `device_decides` if a quorum device chooses between partitions and this membership includes every node of its
+        Corosync ring.
         """
         if self._agreed is None:
             return self.result

@@ -28,7 +28,9 @@ class DeviceSettings(Struct, frozen=True):
 
 
 class QuorumSettings(Struct, frozen=True):
-    """The settings in effect, after Corosync has applied its defaults and disabled conflicting options."""
+    """The effective quorum settings of corosync.conf, after Corosync has applied its defaults and disabled conflicting
+    options.
+    """
 
     nodes: tuple[ListedNode, ...]
     expected_votes: int
@@ -62,13 +64,19 @@ class QuorumSettings(Struct, frozen=True):
 
     @property
     def hazard(self) -> str:
-        """A warning if several partitions can have quorum in a cluster of more than two nodes, or an empty string."""
+        """A warning if these settings let several partitions have quorum at the same time, otherwise "".
+
+        Two-node clusters never get the warning.
+        """
         if self.two_node and len(self.nodes) > 2:
             return f"quorum.two_node is set with {len(self.nodes)} nodes, so every partition has quorum (split brain)"
         return ""
 
     def votes_of(self, names: Collection[str], *, with_device: bool) -> int:
-        """Return the votes of a partition. `with_device`: the quorum device votes for it."""
+        """Return the total votes of the nodes in `names`.
+
+        If `with_device` is true, include the quorum device's votes.
+        """
         return sum(node.votes for node in self.nodes if node.name in names) + self.device_votes * with_device
 
     def has_quorum(self, names: Collection[str], *, with_device: bool) -> bool:
@@ -90,7 +98,10 @@ def is_quorate(votes: int, expected: int, *, two_node: bool, wins_tie: bool) -> 
 
 
 def tie_breakers(rule: str, members: Collection[int]) -> list[int]:
-    """Return the members that can break a tie, by priority. `rule` is `QuorumSettings.tie_breaker`."""
+    """Return the nodes that decide which partition keeps quorum in an even split, highest priority first.
+
+    `rule` is the configured choice of nodes, from `QuorumSettings.tie_breaker`.
+    """
     if rule in ("lowest", "highest"):
         return sorted(members, reverse=rule == "highest")
     return [node for node in map(int, rule.split()) if node in members]

@@ -112,7 +112,7 @@ def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSetting
 
 
 def _quorum_section(keys: Mapping[str, Value]) -> Section:
-    """Return the keys below `quorum` in the form of a parsed corosync.conf."""
+    """Convert the running Corosync's `quorum.*` cmap keys into the structure that the corosync.conf parser returns."""
     root = Section("", 0)
     for path, value in keys.items():
         if path.startswith("quorum."):

@@ -48,7 +48,11 @@ class Timeouts(Struct, frozen=True):
 
     @property
     def stop_grace_ms(self) -> int:
-        """The minimum `stop-grace`. The losing partition may get the quorum device's decision later than the winner."""
+        """The minimum `stop-grace`, which is the time allowed for a partition without quorum to stop its resources.
+
+        It takes into account that the losing partition may receive the quorum device's decision later than the winning
+        one.
+        """
         return self.device_ms + _STOP_MS if self.device_ms else 0
 
     def stall_ms(self, *, is_new_ring: bool) -> int:
@@ -59,11 +63,11 @@ class Timeouts(Struct, frozen=True):
         return self.deadtime_ms + (self.silence_ms if is_new_ring else self.deadtime_ms)
 
     def device_arbitrates(self, quorum: QuorumSettings) -> bool:
-        """Return whether watchdog fencing can rely on the quorum device to leave only one partition quorate.
+        """Return whether watchdog fencing can rely on the quorum device to leave only one partition with quorum.
 
-        A node notices the loss of the device within two device heartbeats, each 0.8 times the device's `timeout`. That
-        time must be less than half the watchdog timeout. The result is False with `wait_for_all`, because a node may
-        then keep the device's vote after losing the device.
+        This requires that a node notices the loss of the device within half the watchdog timeout. Noticing takes up to
+        two device heartbeats, each 0.8 times the device's `timeout`. With `wait_for_all`, the result is always False,
+        because a node may then keep the device's vote after losing contact with the device.
         """
         if quorum.device is None or quorum.wait_for_all:
             return False
@@ -79,7 +83,10 @@ def read_timeouts(root: Section) -> Timeouts:
 
 
 def configured_token_ms(root: Section) -> int:
-    """Return `totem.token`, without the addition for each node. Raises BadConf."""
+    """Return the base token timeout, `totem.token`.
+
+    It excludes the time that Corosync adds per node (`token_coefficient`). Raises BadConf.
+    """
     return number(root, "totem.token", 0) or TOKEN_MS_DEFAULT
 
 
@@ -94,12 +101,16 @@ def default_consensus_ms(token_ms: int) -> int:
 
 
 def with_token(text: str, token_ms: int) -> str:
-    """Return corosync.conf with another `totem.token`. Raises BadConf."""
+    """Return the text of corosync.conf with `totem.token` set to `token_ms`. Raises BadConf."""
     return with_scaled_consensus(text, with_value(text, "totem.token", str(token_ms)))
 
 
 def with_scaled_consensus(before: str, after: str) -> str:
-    """Return the new file with any explicit consensus timeout scaled by the change in token timeout. Raises BadConf."""
+    """Adjust the consensus timeout after an edit of corosync.conf has changed the token timeout.
+
+    Return the text `after`, with any explicit consensus timeout multiplied by the same factor as the token timeout.
+    Raises BadConf.
+    """
     root = parse(after)
     if not number(root, "totem.consensus", 0):
         return after

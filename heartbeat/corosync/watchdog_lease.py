@@ -9,9 +9,10 @@ from ipc.time_units import Milliseconds
 
 
 class MinorityLease:
-    """A time-limited permission to keep feeding the watchdog in a quorate partition that is not a majority.
+    """A time-limited permission to keep feeding the watchdog after the node's partition has lost its majority but kept
+    quorum.
 
-    It is granted while the node is in a majority, and lasts only while the node keeps quorum without interruption.
+    The node must obtain the permission beforehand, while it is still in a majority. Any loss of quorum ends it.
     """
 
     def __init__(self) -> None:

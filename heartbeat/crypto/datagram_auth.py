@@ -64,10 +64,10 @@ class DatagramSealer:
         return self._seal_as(self._sequence, payload)
 
     def seal_last(self, payloads: Iterable[bytes]) -> tuple[bytes, ...]:
-        """Authenticate in advance the datagrams that a helper process sends, in order, if this daemon crashes.
+        """Prepare authenticated datagrams for a helper process to send, in order, if this daemon crashes.
 
-        They supersede those of earlier calls. The helper needs no key. It never repeats a nonce, because these sequence
-        numbers are above any that the daemon uses.
+        The helper therefore needs no key. Each call replaces the datagrams of earlier calls. Their sequence numbers are
+        higher than any that the daemon uses, so no nonce is used twice.
         """
         sealed = tuple(
             self._seal_as(sequence, payload) for sequence, payload in enumerate(payloads, self._last_sequence)
@@ -91,14 +91,20 @@ class OpenedDatagram:
 
 
 class DatagramOpener:
-    """Verifies datagrams from other nodes. A rejected datagram does not change its state."""
+    """Authenticates datagrams from other nodes and detects replays.
+
+    Only accepted datagrams update the stored state of a sender.
+    """
 
     def __init__(self, keys: AuthKeys) -> None:
         self._keys = keys
         self._senders: dict[str, _Sender] = {}
 
     def set_keys(self, keys: AuthKeys) -> None:
-        """Switch to new keys, keeping the replay windows."""
+        """Switch to new authentication keys.
+
+        The record of sequence numbers already received is kept, so that replays are still detected.
+        """
         for sender in self._senders.values():
             if self._keys.keys.get(sender.number) != keys.keys.get(sender.number):
                 sender.number = 0  # an invalid key number, so the next datagram derives the key again
@@ -126,8 +132,9 @@ class DatagramOpener:
         return OpenedDatagram(member, payload, repeated=not same.overall.accept(sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
-        """Store a sender's verification state after its first authenticated datagram since it restarted or changed its
-        key.
+        """Start tracking a peer's key and sequence numbers.
+
+        This is called for the first valid datagram after the peer has restarted or changed its key.
         """
         if known is not None and member == known.member and salt != known.salt:
             raise DatagramRefused(

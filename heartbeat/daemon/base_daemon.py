@@ -162,7 +162,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     def _start_background_work(self) -> None:
-        """Start the cluster stack's background work. This is called once the state machine's first event is queued."""
+        """Start the background work that is specific to this cluster stack (native or Corosync).
+
+        This is called at startup, after the first event for the membership state machine has been queued.
+        """
 
     @abstractmethod
     def _close(self) -> None:
@@ -177,7 +180,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @property
     def _lost_after_ms(self) -> int:
-        """The silence after which a node is declared lost, as shown to users."""
+        """How long a node may be silent before it is declared lost. This is the value that is shown to users."""
         return self._pause_ms
 
     @abstractmethod
@@ -186,11 +189,13 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     def _perform_own(self, effect: OwnEffect) -> None:
-        """Perform an effect that is specific to this cluster stack."""
+        """Carry out an I/O request from the membership state machine that is specific to this cluster stack (native or
+        Corosync).
+        """
 
     @abstractmethod
     def _after_events(self) -> None:
-        """Do any stack-specific work after a batch of events."""
+        """A hook for subclasses, called after the membership state machine has handled a batch of events."""
 
     @abstractmethod
     def _check_links(self, now: Milliseconds) -> None:
@@ -209,7 +214,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     @abstractmethod
     def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
-        """Switch to a prepared configuration."""
+        """Start using the configuration that `_read_files` has read and validated."""
 
     @abstractmethod
     async def _snapshot(self) -> NodeNow:
@@ -259,10 +264,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             self.close()
 
     async def _end(self, end: EndHeartbeat) -> int:
-        """Finish the shutdown and return the exit code.
+        """Finish the daemon's shutdown and return its exit code.
 
-        After a clean leave, terminate the child processes. Otherwise leave them running, so that they detect the
-        daemon's exit and stop the resources.
+        If the node left the cluster cleanly, terminate the child processes. Otherwise keep them running, so that they
+        detect the daemon's exit and stop the resources.
         """
         if end.code == 0:
             await self._children.end_all()
@@ -302,11 +307,11 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
     async def apply_files(
         self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
     ) -> FilesTaken:
-        """Reload ha.cf and authkeys, after making the requested change to them, if any. The reload is rejected if the
-        callback `risks_of` returns any risk.
+        """Reload ha.cf and authkeys.
 
-        A request without a change also reopens the log files. It does so even in a dry run, which log rotation relies
-        on.
+        If the request `take` contains an edit, apply it to the files first. The reload is rejected if the callback
+        `risks_of` reports a risk. A request without an edit also reopens the log files, even in a dry run. Log rotation
+        depends on this.
         """
         if take.change is None:
             self._reopen_logs()
@@ -407,9 +412,9 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._lost_after_ms / 4000, self._tick)
 
     def _update_crash_announcer_if_due(self) -> None:
-        """Refresh the messages that the crash announcer process sends if this daemon dies, if a refresh is due.
+        """Send fresh crash notices to the helper process that transmits them if this daemon dies.
 
-        Doing so between events avoids an extra timer wake-up.
+        Do nothing if no refresh is due yet. This is called between events, so that it needs no timer of its own.
         """
         now = self._alive_at
         if now >= self._crash_plan_due_at:
@@ -462,10 +467,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             self._perform(effect)
 
     def _met_other_engine(self, name: str, engine: Engine, source: tuple[str, int], *, gives_way: bool) -> None:
-        """Handle a peer that has this cluster's key but uses the other cluster stack.
+        """Handle a peer of this cluster that uses a different cluster stack (native or Corosync).
 
-        Each side would consider the other lost and start its resources. This node therefore stops if `gives_way` is set
-        and it has never had quorum.
+        The two nodes cannot form a membership, so both could start the same resources. To prevent that, stop this node
+        if the caller has chosen it to stop (`gives_way`) and it has never had quorum.
         """
         reason = f"{name} runs on engine {engine}, and {self._place.name} on engine {self._config.engine}"
         self._count_refusal(with_port(*source), reason)
@@ -550,7 +555,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._disk.submit(write)
 
     def _reboot(self, reason: str) -> None:
-        """Reboot the machine. If that fails or several nodes share the machine, kill this node's processes instead."""
+        """Reboot the machine.
+
+        Kill this node's processes instead if the reboot fails, or if other cluster nodes run on the same machine.
+        """
         refused = "several nodes share this machine"
         if self._place.is_machine:
             self._log.close()

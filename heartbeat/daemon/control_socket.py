@@ -49,7 +49,7 @@ ControlEvent = ChildAttached | ChildDetached | ControllerSaid | ExecutorReported
 
 
 class Shell(Protocol):
-    """The daemon methods that the control socket calls."""
+    """The interface that the heartbeat daemon provides to its control socket."""
 
     def queue_event(self, event: ControlEvent) -> None:
         """Queue an event for the membership state machine."""
@@ -62,7 +62,9 @@ class Shell(Protocol):
         ...
 
     async def reload(self, take: TakeFiles) -> FilesTaken:
-        """Reload ha.cf and authkeys on this node only, for a request that the DC has not checked against the other
+        """Reload ha.cf and authkeys on this node only.
+
+        This serves local requests, for which the DC has not checked that the new files are compatible with the other
         members.
         """
         ...

@@ -125,7 +125,11 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         return self._ring.settings.token_ms
 
     def _notice_pause(self) -> None:
-        """Detect a pause of this process or of Corosync. After a pause, Corosync delivers outdated events."""
+        """Detect that this process or Corosync has stalled.
+
+        The daemon must know this before it handles further Corosync events, because events from before the stall are
+        outdated.
+        """
         super()._notice_pause()
         if self._answered_at is None:
             return
@@ -185,9 +189,10 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         self._count_refusal(with_port(address, 0), reason)
 
     def _datagram(self, data: bytes, source: tuple[str, int]) -> bytes | None:
-        """Return the reply to a heartbeat from a node on the native stack.
+        """Handle a heartbeat from a peer that uses the native cluster stack while this node uses Corosync.
 
-        Ignore packets without this cluster's key.
+        Return a reply that tells the peer about the mismatch, or None if no reply can be sent. Packets that are not
+        signed with this cluster's key are ignored.
         """
         try:
             beat = from_msgpack(self._keys.open(data, "heartbeat").payload, Heartbeat)
@@ -278,7 +283,8 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
     def _multicast(self, message: GroupMessage) -> None:
         """Queue a message for the Corosync process group.
 
-        If the queue is full, leave the group, because no message may be skipped.
+        If the queue is full, leave the group instead of dropping the message, because the peers rely on receiving every
+        message from a member.
         """
         if self._group is None or not self._is_in_group:
             return
@@ -296,10 +302,10 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         return self._links.status()
 
     def _own_status(self, status: Status) -> Status:
-        """Return the daemon's status, with remote commands marked as unencrypted if Corosync does not encrypt its
-        traffic.
+        """Return the daemon's status with the Corosync-specific fields filled in.
 
-        Short commands are sent through Corosync.
+        Commands that are run on other nodes may travel through Corosync, so the status reports them as unencrypted
+        unless Corosync encrypts its traffic.
         """
         commands = "unencrypted" if status.commands == "on" and not self._ring.is_encrypted else status.commands
         return msgspec.structs.replace(status, commands=commands)

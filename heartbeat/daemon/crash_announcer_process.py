@@ -61,7 +61,10 @@ class CrashAnnouncerProcess:
         self._not_before = Milliseconds(0)
 
     def seal(self, sealer: DatagramSealer, me: Member, encode: Callable[[LastWord], bytes]) -> None:
-        """Prepare the authenticated messages that will notify the peers if this run of the daemon, `me`, crashes."""
+        """Prepare the authenticated messages that will notify the peers if this daemon crashes.
+
+        `me` identifies the node and its current run.
+        """
         draining, empty, failed = (
             encode(LastWord(me, "emptying", HOLDS_MS)),
             encode(LastWord(me, "empty", 0)),
@@ -74,10 +77,11 @@ class CrashAnnouncerProcess:
         self._words = sealed[:first], sealed[first:second], sealed[second:]
 
     def refresh(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
-        """Start the crash announcer process if necessary, and update the messages that it sends if this daemon dies.
+        """Keep the crash announcer ready.
 
-        Call this periodically. `understood` means that all peers support crash announcements. Older versions would
-        report them as corrupt packets.
+        This helper process notifies the peers if the daemon dies. Start it if necessary, and give it up-to-date
+        messages to send. Call this periodically. Set `understood` only if all peers support these messages, because
+        older releases would report them as corrupt packets.
         """
         if not self._words:
             return
@@ -102,7 +106,10 @@ class CrashAnnouncerProcess:
             self._process.send_signal(signal.SIGHUP)
 
     def dismiss(self) -> None:
-        """Stop the crash announcer without any announcement, because the daemon is exiting cleanly."""
+        """Stop the helper process that reports daemon crashes to the peers.
+
+        The daemon is exiting cleanly, so the helper sends nothing.
+        """
         self._words = ()  # prevents a later call from restarting the process
         self._end_process()
         discard_plan(self._directories.run)
@@ -176,8 +183,9 @@ class CrashAnnouncerProcess:
 
 
 def _send_plan(connection: socket.socket, plan: CrashAnnouncementPlan) -> None:
-    """Pass the prepared crash messages to the announcer process in a memfd, which has no size limit and arrives
-    atomically.
+    """Give the crash announcer process the messages to send if this daemon dies.
+
+    They are passed as an in-memory file (memfd), so that they arrive in one piece whatever their size.
     """
     descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
     with open(descriptor, "wb") as file:

@@ -20,7 +20,8 @@ from ipc.log.rotation import reopen_output
 def run(directories: NodeDirectories) -> int:
     """Ensure that resources are stopped after the heartbeat daemon has crashed, and return the exit code.
 
-    Wait for the crash announcer process if it is still running. Otherwise stop the resources in its place.
+    A helper process, the crash announcer, normally has them stopped. Wait for that helper if it is still running.
+    Otherwise, stop the resources from here.
     """
     try:
         while load_plan(directories.run) is not None and not is_locked(directories.run / "heartbeat.lock"):

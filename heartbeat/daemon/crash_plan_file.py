@@ -16,8 +16,9 @@ _NAME = "last-words.plan"
 
 
 class SavedPlan(msgspec.Struct, frozen=True):
-    """The saved data with which another process can clean up after a daemon crash if the crash announcer has
-    died too.
+    """The data needed to notify the peers and stop the resources after the heartbeat daemon crashes.
+
+    It is saved to a file in case the helper process that normally does this dies too.
     """
 
     plan: CrashAnnouncementPlan
@@ -35,9 +36,9 @@ def save_plan(run: Path, saved: SavedPlan) -> None:
 
 
 def load_plan(run: Path) -> SavedPlan | None:
-    """Return the saved data for cleaning up after a daemon crash, if any.
+    """Load the data for cleaning up after a crash of the heartbeat daemon, or return None if none was saved.
 
-    If the file is damaged, the result has no messages for the peers, but the resources are still stopped.
+    For a damaged file, return a fallback that still has the resources stopped, but sends no messages to the peers.
     """
     try:
         return from_msgpack((run / _NAME).read_bytes(), SavedPlan)

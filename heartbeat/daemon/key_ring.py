@@ -30,9 +30,10 @@ class KeyRing:
         self._me: Member | None = None
 
     def set_incarnation(self, me: Member | None) -> None:
-        """Authenticate messages as `me`, this node's new name and generation.
+        """Set the sender identity for outgoing authenticated messages.
 
-        None means that the messaging layer is restarting and has no new generation yet.
+        `me` is this node's name and the generation number of its current run. Pass None while the messaging layer is
+        restarting and has no generation number yet.
         """
         self._me = me
         self._sealer = None if me is None else DatagramSealer(self.keys, me, os.urandom(SALT_BYTES))

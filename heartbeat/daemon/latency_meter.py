@@ -73,7 +73,7 @@ class TimeMeter:
         self.switch(on=True)
 
     def switch(self, *, on: bool) -> None:
-        """Enable measurement, or disable it and delete the results."""
+        """Enable the latency measurements or, if `on` is false, disable them and delete the results."""
         self.close()
         self._days = (self._days or []) if on else None
         if on:
@@ -83,12 +83,16 @@ class TimeMeter:
             self._schedule_write()
 
     def close(self) -> None:
-        """Stop sampling."""
+        """Stop taking latency measurements."""
         if self._timer is not None:
             self._timer.cancel()
 
     def on_echo(self, echo: Echo) -> None:
-        """Reply to an echo request, even if measurement is disabled, or record the round-trip time of a reply."""
+        """Handle a packet that measures round-trip time.
+
+        Always answer a peer's request, even if measurement is disabled here. For a reply to this node's own request,
+        record the round-trip time.
+        """
         if not echo.is_answer:
             self._send(echo.sender.name, echo.asked_at_us, True)
         elif self._days and (took_us := _clock_us() - echo.asked_at_us) > self._days[-1].round_trip_us:

@@ -18,12 +18,18 @@ _RANK: dict[Level, int] = {"debug": 0, "info": 1, "notice": 2, "warning": 3, "er
 
 
 class Log:
-    """Writes records of level `notice` and above. Debug level 1 adds `info`, and level 2 adds `debug`."""
+    """The heartbeat daemon's log.
+
+    By default it writes records of level `notice` and above. Debug level 1 adds `info`, and level 2 adds `debug`.
+    """
 
     def __init__(
         self, node: str, logfile: Path | None, debugfile: Path | None, facility: str | None, children: Path
     ) -> None:
-        """Open the log files. Child processes write to `children` if there is no `logfile`. Raises OSError."""
+        """Open the daemon's log files.
+
+        If `logfile` is not set, the output of child processes goes to the file named by `children`. Raises OSError.
+        """
         self._children = logfile or children
         self._process = f"{node} heartbeat[{os.getpid()}]"
         self._least = _RANK["notice"]

@@ -19,10 +19,10 @@ POLL_MS = 50
 
 
 class OrphanedResources:
-    """The resources of a node whose supervising daemon has died.
+    """Stops the resources that are left running after the heartbeat daemon has died.
 
-    An executor holds `lrmd.lock` while it runs. It adds a resource to `lrmd/order` before starting it, and removes the
-    resource only after a successful stop.
+    Progress is read from two files of the executor (lrmd). `lrmd.lock` is locked while the executor runs. `lrmd/order`
+    lists each resource from just before its start until it has stopped successfully.
     """
 
     def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
@@ -50,7 +50,10 @@ class OrphanedResources:
         return "emptying"
 
     def _any_active(self) -> bool:
-        """Return whether any resource may be active. An unreadable list counts as active."""
+        """Return whether the executor's list of started resources has any entries.
+
+        If the list cannot be read, assume that resources are active.
+        """
         try:
             content = (self._directories.run / "lrmd" / "order").read_bytes()
             return bool(msgspec.msgpack.decode(content, type=tuple[str, ...]))

@@ -80,10 +80,11 @@ class PreparedReload:
 def prepare_reload(
     take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair, open_pings: Callable[[HaConfig], Pings] | None
 ) -> PreparedReload | FilesTaken:
-    """Apply any requested edit to ha.cf and authkeys, and return the new configuration ready for use. This may block.
+    """Prepare a reload of ha.cf and authkeys: apply any requested edit, validate the files and open new sockets.
 
-    For a dry run or an error, return the reply to the request instead. `open_pings` is None on Corosync, which has no
-    ping nodes.
+    This may block. Return a PreparedReload for the daemon to switch to. After an error or a dry run, return the reply
+    for the client (FilesTaken) instead. `open_pings` opens the sockets for ping nodes, and is None on Corosync, which
+    has none.
     """
     directory = running.directories.config
     try:
@@ -141,10 +142,10 @@ def _answer(
 
 
 def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
-    """Yield the problems that the new ha.cf would cause at the next restart: lost links to peers, or a missing
-    watchdog.
+    """Yield the problems that the new ha.cf would cause at the next restart: no working link to a peer, or no watchdog
+    although fencing relies on one.
 
-    A reload does not cause them, because it keeps the watchdog and any link that is still needed.
+    These problems stay hidden until then, because a reload keeps the watchdog and any needed links open.
     """
     since = Milliseconds(boot_clock() - running.config.deadtime)
     heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
@@ -164,7 +165,11 @@ def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
 
 
 def _changed(change: FileChange, running: ActiveConfig, lock: WrappingKeyPair) -> Mapping[str, bytes]:
-    """Return the edited content by file name, or nothing if no edit is needed. Raises CannotChange or BadBox."""
+    """Compute the new contents of ha.cf or authkeys for a requested change, keyed by file name.
+
+    The result is empty if the files need no edit. Raise CannotChange if the edit is impossible, or BadBox if a new key
+    cannot be decrypted.
+    """
     if isinstance(change, RemoveNode) and change.node == running.node:
         return {}  # the removed node needs its own file until it has left
     if running.config.engine == "corosync":
@@ -207,10 +212,10 @@ def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, r
 
 
 def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
-    """Return the timeouts to write to ha.cf.
+    """Return the timeouts to write to ha.cf for a timeout change.
 
-    They include initdead, whose default would otherwise shrink with deadtime and leave a booting node no time to wait
-    for its peers.
+    `initdead` is written explicitly, because its default is derived from `deadtime`. A shorter `deadtime` would
+    otherwise leave a booting node too little time to wait for its peers.
     """
     bound = {"watchdog": config.watchdog, "arbiter": config.arbiter, "ping": config.ping}
     if names := [name for name, value in bound.items() if value]:

@@ -28,7 +28,8 @@ def ask_member_keys(directories: NodeDirectories, running: AuthKeys) -> dict[str
 def counts_votes_by_ha_cf(directories: NodeDirectories) -> bool:
     """Return whether this node still computes quorum from the node list in ha.cf.
 
-    It does until it has been part of a majority, when it stores its own list of voting nodes.
+    This is true only until the node is first part of a majority. From then on it uses its own saved list of voting
+    nodes.
     """
     with suppress(OSError, StateUnreadable):
         return not read_state(directories.state, first_generation=0).nodes

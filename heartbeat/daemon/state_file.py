@@ -46,10 +46,11 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_state(directory: Path, first_generation: int) -> DurableState:
-    """Read the saved state, or return an initial state at `first_generation` if there is no file.
+    """Read the heartbeat daemon's state file.
 
-    Pass the Unix time as `first_generation`. A node with a replaced disk then uses a higher generation than its peers
-    remember; they would reject a lower one as a replay. Raises StateUnreadable or OSError.
+    If there is none, return a new state whose restart counter (generation) starts at `first_generation`. Pass the
+    current Unix time, so that a node with a replaced disk starts above any generation that its peers remember. Peers
+    reject packets with a lower generation as replays. Raises StateUnreadable or OSError.
     """
     path = directory / FILE_NAME
     try:

@@ -49,8 +49,10 @@ class Watchdog:
 
     @property
     def resets_after_ms(self) -> int:
-        """The timeout after which a reset is certain even if this process has died, or 0 if a reset is not
-        guaranteed.
+        """The watchdog's timeout in milliseconds, provided that the device is certain to reset the machine even if this
+        process dies.
+
+        Otherwise 0.
         """
         options = self._options()
         certain = options & _MAGICCLOSE and not options & _ALARMONLY
@@ -141,9 +143,10 @@ class Watchdog:
 
 
 def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None, list[Note]]:
-    """Arm the watchdog and return it with the log records to write.
+    """Open and arm a watchdog device.
 
-    If the device cannot be opened, return None for it. The node then runs without a watchdog, as in classic Heartbeat.
+    Return the Watchdog and the messages that the caller must log. If the device cannot be opened, return None in place
+    of the Watchdog. The node then runs without one, as in classic Heartbeat.
     """
     try:
         watchdog = Watchdog(device)

@@ -47,10 +47,10 @@ class WatchdogFeeder:
         return self._node.watchdog_now(self.resets_after_ms, self._watchdog.longest_ms if self._watchdog else 0)
 
     async def await_promised_reset(self) -> None:
-        """Wait for the watchdog to reset this machine, if the previous daemon crashed while the peers relied on that
-        reset.
+        """At startup, check whether the previous daemon crashed while the peers relied on watchdog fencing.
 
-        Feeding the watchdog would keep resources running here while the peers start them.
+        If so, wait for the watchdog to reset this machine. The peers assume that the reset happens, so feeding the
+        watchdog again could leave resources running on two nodes.
         """
         time_ms = load_reset_promise(self._run)
         if not time_ms:
@@ -84,14 +84,20 @@ class WatchdogFeeder:
         self._feed(self._watchdog)
 
     def promise(self, *, given: bool) -> None:
-        """Record in the run directory whether the peers rely on this node's watchdog reset."""
+        """Save, in the run directory, whether the peers rely on this node's watchdog to fence it.
+
+        A restarted daemon reads this record.
+        """
         if given:
             save_reset_promise(self._run, self.resets_after_ms)
         else:
             clear_reset_promise(self._run)
 
     def node_left(self) -> None:
-        """Disarm the watchdog after a clean leave, unless the peers still rely on a reset."""
+        """Disarm the watchdog after this node has left the cluster cleanly.
+
+        Keep it armed if the peers still rely on it to fence this node.
+        """
         if self._watchdog is None:
             return
         if self._node.keeps_watchdog:
@@ -172,7 +178,10 @@ class WatchdogFeeder:
 
 
 def save_reset_promise(run: Path, watchdog_ms: int) -> None:
-    """Record that the peers expect a reset after `watchdog_ms` without feeding. Raises OSError."""
+    """Record that the peers rely on this node's watchdog for fencing.
+
+    They expect the machine to reset once the watchdog has not been fed for `watchdog_ms`. Raises OSError.
+    """
     (run / _FILE).write_text(f"{_BOOT.read_text(encoding='ascii').strip()} {watchdog_ms}\n", encoding="ascii")
 
 

@@ -13,9 +13,9 @@ from ipc.time_units import Milliseconds
 
 @dataclass(slots=True, eq=False)
 class RingLink:
-    """A Corosync link over whose addresses TCP streams to peers can be opened.
+    """A Corosync link whose addresses are also used for direct TCP connections to peers.
 
-    It names no network interface, so the routing table selects one.
+    It is not tied to a network interface, so the routing table selects one.
     """
 
     name: str

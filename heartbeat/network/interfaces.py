@@ -26,7 +26,10 @@ def family_of(address: str) -> socket.AddressFamily:
 
 
 def socket_address(address: str, port: int, device: str = "") -> SocketAddress:
-    """Return a socket address tuple. `device` is the default zone for a link-local address. Raises OSError."""
+    """Return a socket address tuple.
+
+    For an IPv6 link-local address without a `%interface` suffix, `device` supplies the interface. Raises OSError.
+    """
     if not is_ipv6(address):
         return address, port
     zone = zone_of(address) or (device if is_link_local(address) else "")
@@ -79,7 +82,10 @@ def _ioctl(device: str, request: int) -> bytes:
 
 
 def is_local(address: str, device: str = "") -> bool:
-    """Return whether `address` is a usable local address. `device` is the default zone for a link-local address."""
+    """Return whether `address` is a usable address of this machine.
+
+    For an IPv6 link-local address without a `%interface` suffix, `device` supplies the interface.
+    """
     if is_ipv6(address):
         bare, zone = without_zone(address), zone_of(address) or device
         return any(each.is_usable and each.matches(bare, zone) for each in ipv6_addresses())

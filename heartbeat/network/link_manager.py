@@ -63,9 +63,10 @@ class LinkManager:
         self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._read_batch, link)
 
     def _read_batch(self, link: UdpLink) -> None:
-        """Read the datagrams that have accumulated on a link during a deliberate delay.
+        """Read the datagrams that have queued up on a link.
 
-        If there were any, delay the next read too, so that it also gets a batch.
+        Reads from a busy link are delayed on purpose, so that several datagrams are handled at once. If none were
+        queued, go back to reading each datagram as it arrives.
         """
         self._resting.pop(link).cancel()
         if link.receive(self._receive) and self.rest_ms:
@@ -74,7 +75,7 @@ class LinkManager:
             self._listen(link)
 
     def catch_up(self) -> None:
-        """Immediately read all datagrams that were left waiting so that they could be read in batches."""
+        """Read all queued datagrams now, on every link whose reads are being delayed for batching."""
         for link in list(self._resting):
             self._read_batch(link)
 
@@ -95,7 +96,7 @@ class LinkManager:
             link.close()
 
     def send(self, data: bytes, to: tuple[str, ...]) -> None:
-        """Send on every link."""
+        """Send a datagram over every link to the peers in `to`, or to all peers if `to` is empty."""
         for link in self.links:
             error = link.send(data, to)
             if error is None and link.name in self._failing:
@@ -124,10 +125,10 @@ class LinkManager:
         self._log_reachability(link, peer, hears=True)
 
     def _learn_address(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
-        """Add a peer's source address as a destination if ha.cf does not list it.
+        """Start sending to the address that a peer's packets come from, if ha.cf does not list it.
 
-        This keeps nodes connected after an address change, or if one has an outdated ha.cf. The address is not added on
-        the first packet, because a peer with several addresses may be reachable at the configured one.
+        This keeps nodes connected after an address change, or when a node has an outdated ha.cf. One packet is not
+        enough to trigger this, because a peer with several addresses may still be reachable at its configured address.
         """
         if (heard.address, link.port) in link.targets:
             link.guests.pop(peer, None)

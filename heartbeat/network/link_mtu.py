@@ -77,9 +77,10 @@ class LinkSizes:
         known.largest = max(known.largest, size)
 
     def record_report(self, report: SizeReport, now: Milliseconds) -> None:
-        """Evaluate which of a peer's MTU probes arrived, on receiving the packet that ends its round of probes.
+        """Handle the summary packet that a peer sends after a round of MTU probes, by checking which of those probes
+        arrived.
 
-        A probe that arrives later counts for the next round.
+        A probe that arrives after the summary counts towards the next round.
         """
         name = report.sender.name
         peer = self._peers.setdefault(name, _Peer(now))
@@ -97,9 +98,10 @@ class LinkSizes:
                 peer.inward = NarrowPath(name, report.whole, largest)
 
     def black_hole_to(self, name: str) -> NarrowPath | None:
-        """Return the details of the path to or from a peer if it drops large packets, or else None.
+        """Return the size limit and other details if large packets are being dropped between this node and a peer (an
+        MTU black hole).
 
-        If both directions do, return the one with the lower size limit.
+        Otherwise return None. If both directions are affected, return the direction with the lower limit.
         """
         peer = self._peers.get(name)
         found = [] if peer is None else [path for path in (peer.inward, peer.outward) if path is not None]

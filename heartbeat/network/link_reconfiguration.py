@@ -93,10 +93,10 @@ def _set_multicast(link: UdpLink, line: Mcast) -> None:
 
 
 def _set_targets(link: UdpLink, plan: LinkPlan, targets: tuple[tuple[str, int], ...], local: str) -> None:
-    """Update a unicast link's destinations.
+    """Update the addresses to which a unicast link sends.
 
-    An address that was removed from ha.cf is still sent to if its peer is active there (see
-    `heartbeat.network.link_manager`).
+    An address that was removed from ha.cf stays in use while a peer is still active at it. See
+    `heartbeat.network.link_manager`.
     """
     _keep(link)
     gone = {address for address, _ in link.targets} - {address for address, _ in targets}

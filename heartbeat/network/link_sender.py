@@ -15,9 +15,10 @@ def link_target(link: UdpLink) -> LinkTarget:
 
 
 def open_send_socket(way: LinkTarget) -> socket.socket:
-    """Open a send-only socket for a link.
+    """Open a send-only socket for a cluster link.
 
-    It uses its own port, so that a restarted daemon receives the link's traffic. Raises OSError.
+    The socket does not bind the link's configured port, so that it cannot take incoming packets away from a restarted
+    heartbeat daemon. Raises OSError.
     """
     sock = udp_socket(way.device, family_of(way.targets[0][0]) if way.targets else socket.AF_INET)
     try:

@@ -70,9 +70,10 @@ class LinkPlan:
         return socket.AF_INET6 if self.is_ipv6 else socket.AF_INET
 
     def ipv6_ends(self) -> list[str]:
-        """Return the local addresses that suit this IPv6 link.
+        """Return the local addresses that this IPv6 link can use as its source.
 
-        A link-local address is preferred if it reaches all peers, because resources never add or remove one.
+        A link-local address is preferred if it reaches all peers, because cluster resources such as virtual IPs never
+        add or remove link-local addresses.
         """
         line = self.lines[0]
         if isinstance(line, Mcast):
@@ -84,7 +85,10 @@ class LinkPlan:
 
 @dataclass(slots=True, eq=False)
 class UdpLink:
-    """An open UDP link. Its addresses are stored without a zone, which is always the link's device."""
+    """An open UDP link to the other nodes.
+
+    Its IPv6 addresses are stored without a `%interface` suffix, because the link has only one interface.
+    """
 
     name: str
     device: str
@@ -119,7 +123,10 @@ class UdpLink:
         return (*self.targets, *((address, self.port) for address in dict.fromkeys(self.guests.values())))
 
     def send(self, data: bytes, to: tuple[str, ...]) -> OSError | None:
-        """Send to the peers in `to`, or to all if it is empty, without blocking. Return the last error, if any."""
+        """Send a datagram without blocking to the peers in `to`, or to all peers if `to` is empty.
+
+        If any send fails, return the last error.
+        """
         targets = self.reaches
         if to and self.directed and all(name in self.heard for name in to):
             targets = tuple((self.heard[name].address, self.port) for name in to)
@@ -132,10 +139,10 @@ class UdpLink:
         return failed
 
     def _send_to(self, data: bytes, target: tuple[str, int]) -> None:
-        """Send a datagram from the link's local address, because peers open TCP streams to the source address.
+        """Send a datagram with the link's own address as its source.
 
-        The kernel would otherwise use the address of the most specific route, which may be a virtual IP. With IPv6 it
-        may also choose the newest or a temporary address.
+        Peers open TCP connections to that source address, so it must be stable. Left to itself, the kernel may choose a
+        virtual IP or, with IPv6, the newest or a temporary address.
         """
         if self.socket.family == socket.AF_INET6:
             place = (*target, 0, self.index)
@@ -153,7 +160,10 @@ class UdpLink:
         self.socket.sendto(data, target)
 
     def receive(self, give: Receive) -> int | None:
-        """Read a limited batch of pending datagrams. Return their number, or None if more may be pending."""
+        """Read pending datagrams, up to a fixed limit, and pass each to the callback `give`.
+
+        Return how many were read, or None if the limit was reached and more may be waiting.
+        """
         for count in range(_RECEIVE_AT_ONCE):
             try:
                 data, source = self.socket.recvfrom(_RECEIVE_BYTES)
@@ -169,7 +179,7 @@ class UdpLink:
         return tuple(sorted(name for name, heard in self.heard.items() if heard.at >= since))
 
     def narrow_paths(self) -> tuple[NarrowPath, ...]:
-        """Return the link's MTU black holes, sorted by peer."""
+        """Return the paths on this link that drop large packets (MTU black holes), sorted by peer."""
         return tuple(self.narrow[name] for name in sorted(self.narrow))
 
     def is_stale(self) -> bool:
@@ -206,7 +216,10 @@ def open_links(links: tuple[Link, ...], bind: str | None) -> list[UdpLink]:
 
 
 def open_planned(plans: Iterable[LinkPlan], bind: str | None, names: Iterable[str] = ()) -> list[UdpLink]:
-    """Open the planned links, giving them names that differ from the `names` of links already open."""
+    """Open a socket for each link in `plans`, and give each link a unique name.
+
+    `names` holds the names that are already taken.
+    """
     opened: list[UdpLink] = []
     with contextlib.ExitStack() as undo:
         for plan in plans:
@@ -352,7 +365,10 @@ def _own_address(plan: LinkPlan) -> str:
 
 
 def own_ipv6_addresses(links: Sequence[Link]) -> dict[Link, str]:
-    """Return the local address for each IPv6 link line, or an empty string if it has none. Raises LinkError."""
+    """Return this machine's address for each IPv6 link in ha.cf, or "" for a link on which it has no address.
+
+    Raises LinkError.
+    """
     return {line: _own_address(plan) for plan in plan_links(links) if plan.is_ipv6 for line in plan.lines}
 
 
@@ -431,7 +447,10 @@ def resolve(name: str) -> str:
 
 
 def _looked_up(name: str, families: Sequence[socket.AddressFamily]) -> Iterator[list[str]]:
-    """Lazily yield a host's addresses for each family that has any. Raises LinkError if none has."""
+    """Resolve a host name one address family at a time, and yield the addresses found for each.
+
+    Raise LinkError if the name has no address in any family.
+    """
     reasons: list[str] = []
     for family in families:
         try:

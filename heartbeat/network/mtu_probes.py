@@ -21,7 +21,10 @@ _PADDING_MIN = 256
 
 
 class LinkProbes:
-    """Keeps each link's list of MTU black holes up to date, and logs each change once."""
+    """Sends probe packets on each link to find paths that drop large packets (MTU black holes).
+
+    It logs once when such a path appears, changes or recovers.
+    """
 
     def __init__(
         self,
@@ -89,9 +92,9 @@ class LinkProbes:
                 self._put(link, report, to)
 
     def _receivers(self, link: UdpLink, sizes: LinkSizes, now: Milliseconds) -> tuple[str, ...]:
-        """Return the active peers to probe.
+        """Return the active peers to send MTU probes to.
 
-        Older versions must receive no probes, which they would report as corrupt.
+        Peers that run older releases must not receive probes, because they would report them as corrupt packets.
         """
         there = sorted({*self._watch.heard_lately(link, now), *sizes.peers} & link.heard.keys())
         knowing = tuple(name for name in there if self._watch.knows_ipv6.get(name))

@@ -7,7 +7,7 @@ from heartbeat.realtime_scheduling import boot_clock
 
 
 class PingRounds:
-    """Runs the currently configured pings on the event loop."""
+    """Periodically pings the ping nodes configured in ha.cf, using the event loop."""
 
     def __init__(self, pings: Pings) -> None:
         self._pings = pings

@@ -35,8 +35,8 @@ class Pings:
     ) -> None:
         """Set up pings to the hosts in `names`.
 
-        An address is considered unreachable after `silent_after` milliseconds without a reply. `witness` is called with
-        the send time of each request that an address outside the cluster answered.
+        A host counts as unreachable after `silent_after` milliseconds without a reply. Whenever a host outside the
+        cluster replies, the callback `witness` receives the time at which that ping was sent.
         """
         self._silent_after = silent_after
         self.every_ms = every_ms
@@ -73,7 +73,7 @@ class Pings:
             self._names[address] = name
 
     def send_requests(self, now: Milliseconds) -> None:
-        """Send an echo request to each address, and log those that have become unreachable."""
+        """Ping each configured address, and log the addresses that have stopped replying."""
         self._sequence = (self._sequence + 1) & 0xFFFF
         self._sent[self._sequence] = now
         if len(self._sent) > _SENT_MAX:
@@ -112,7 +112,10 @@ class Pings:
         return any(not _is_own(address) and not self._is_peer(address) for address in self._names)
 
     def _is_external(self, address: str) -> bool:
-        """Return whether an address is outside the cluster, and warn once if it is not."""
+        """Return whether a ping address is outside the cluster.
+
+        If it belongs to a cluster node, log a warning the first time.
+        """
         reason = "the address belongs to a cluster node" if self._is_peer(address) else ""
         if not reason and _is_own(address):
             reason = "it belongs to this node"

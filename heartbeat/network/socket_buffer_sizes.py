@@ -24,9 +24,10 @@ def round_bytes(nodes: Collection[str]) -> int:
 
 
 def fit_buffers(sock: socket.socket, nodes: Collection[str]) -> list[str]:
-    """Enlarge a socket's receive and send buffers if necessary. With unicast, a node sends as much as it receives.
+    """Enlarge a socket's buffers to suit the number of nodes.
 
-    Return the sysctl settings that are required if the buffers cannot hold even one heartbeat per node.
+    The send buffer grows too, because with unicast a node sends one heartbeat per peer. If kernel limits leave no room
+    for one heartbeat per node, return the sysctl settings that the administrator must apply.
     """
     one = round_bytes(nodes)
     needed = []

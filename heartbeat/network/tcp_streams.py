@@ -98,9 +98,10 @@ class StreamHub:
     # called by the daemon
 
     async def listen(self, links: Sequence[StreamLink]) -> None:
-        """Listen on exactly the local addresses of the given links. Raises OSError.
+        """Listen for TCP connections on the local addresses of `links`, and stop listening on all other addresses.
 
-        Close connections on other links, and connections from a local address that no longer exists, which would hang.
+        Close connections on links that are no longer listed. Also close connections whose local address has
+        disappeared, because they would hang. Raises OSError.
         """
         self._links = links
         for end in list(self._ends.values()):
@@ -124,9 +125,10 @@ class StreamHub:
                 end.abort()
 
     def set_incarnation(self, me: Member | None) -> None:
-        """Use `me` as this node's new name and generation, and close all existing connections.
+        """Close all TCP connections, and identify this node as `me` (its name and the generation number of its current
+        run) on new ones.
 
-        With None, no connections are accepted.
+        While `me` is None, no connections are accepted.
         """
         self._me = me
         for end in [*self._ends.values(), *self._unproven]:
@@ -189,7 +191,11 @@ class StreamHub:
                     end.abort()
 
     def close_too_large(self) -> None:
-        """Close outgoing connections whose packet size exceeds the measured path MTU."""
+        """Close the outgoing TCP connections that may send packets larger than the measured MTU of the path to their
+        peer.
+
+        The network would silently drop those packets.
+        """
         for end in list(self._ends.values()):
             path = end.udp.narrow.get(end.peer.name) if end.udp is not None and end.peer is not None else None
             if path is not None and end.packet_max is not None and end.packet_max > path.passes:
@@ -243,7 +249,7 @@ class StreamHub:
             self._give(PeerLinkDown(end.peer, end.number))
 
     def refused(self, source: str, reason: str) -> None:
-        """Report a rejected connection."""
+        """Tell the daemon that a TCP connection from `source` was rejected, so that it can log the reason."""
         self._refuse(source, reason)
 
     # helpers
@@ -300,9 +306,11 @@ class StreamHub:
         await loop.create_connection(lambda: end, sock=sock)
 
     def link_of(self, own: SocketAddress, address: str, peer: str) -> StreamLink | None:
-        """Return the link that an incoming connection belongs to, or None if the peer has not been seen on it yet.
+        """Return the cluster link on which an incoming TCP connection arrived, or None if the peer has not been seen on
+        that link yet.
 
-        The local address takes precedence, because a peer can use one link-local address on several interfaces.
+        Match by the connection's local address first. The peer's address can be ambiguous, because a peer may use the
+        same link-local address on several interfaces.
         """
         heard = [link for link in self._links if peer in link.heard and link.heard[peer].address == address]
         here = [link for link in heard if self._listen_address(link, link.local) == own]

@@ -23,15 +23,17 @@ ASK_MS_MAX = 1000
 
 
 class QuorumState:
-    """Tracks the quorum of the current view, and re-evaluates it whenever an input changes."""
+    """Tracks whether the current cluster membership has quorum, and re-evaluates that whenever the members, votes or
+    tiebreakers change.
+    """
 
     def __init__(
         self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Tiebreakers, *, contested: bool
     ) -> None:
         """Create the quorum state of the node `name`.
 
-        `contested` is the saved flag `DurableState.contested`: this node last ran alone while its peer may have been
-        fencing it.
+        `contested` comes from the state file. It is true if this node was last running alone in a two-node cluster, at
+        a time when its peer may have been fencing it.
         """
         self._name = name
         self._ties = ties
@@ -56,7 +58,7 @@ class QuorumState:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes with a vote."""
+        """The nodes that count towards quorum."""
         return self._core.nodes
 
     def is_contested(self, before: bool) -> bool:
@@ -74,7 +76,9 @@ class QuorumState:
     # local events
 
     def start_incarnation(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
-        """Reset the state for a new incarnation and start polling the arbiter."""
+        """Reset the quorum state because this node's messaging layer has started or restarted, and start polling the
+        arbiter.
+        """
         self._me, self._detector, self._began_at = me, detector, now
         self._together = 0
         self._vote.start_incarnation()
@@ -82,23 +86,24 @@ class QuorumState:
         return [SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))] if self._ties.arbiter else []
 
     def end_incarnation(self) -> None:
-        """Discard the history that the two-node quorum rules use, because the peers may have continued without this
-        node.
+        """Forget the earlier memberships on which two-node quorum decisions are based.
+
+        Call this when the messaging layer restarts, because the peer may meanwhile have continued without this node.
         """
         self._core.start_incarnation()
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
-        """Compute quorum for a new view. `down` lists the non-members that are known to be down."""
+        """Compute quorum for a new cluster membership. `down` lists the nodes outside it that are known to be down."""
         self._view, self._members, self._down = view, frozenset(view.members), down
         self._core.installed(view, still_heard)
         self._meet_quorate()
         self.result = self._evaluate(now)
 
     def after_installed(self, still_heard: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """Return the effects to perform after the controller was notified of a new membership view.
+        """Return the quorum-related actions to carry out once the controller knows about a new membership.
 
-        They are any warning about missing quorum, a request to the arbiter, and the timer for starting without the
-        peer.
+        As needed, they log a warning about missing quorum, send a request to the arbiter, and set the timer after which
+        this node may start without its peer.
         """
         effects: list[Effect] = []
         if self._core.is_left_behind and not self.result.quorate and len(self.nodes) == 2:
@@ -113,7 +118,7 @@ class QuorumState:
         return [*effects, *self._query_arbiter(now), *self._wait_alone(now)]
 
     def left_view(self) -> None:
-        """Drop quorum because this node is no longer in a view."""
+        """Drop quorum because this node is no longer a cluster member."""
         self._view = None
         self._core.left_view()
         self.result = self._core.result(self._began_at, self._began_at)
@@ -177,7 +182,7 @@ class QuorumState:
         return self._vote.configured and len(self.nodes) == 2 and self._name not in self.nodes
 
     def _meet_quorate(self) -> bool:
-        """Mark `wait_for_all` as satisfied if another member has quorum. Return whether this is a change."""
+        """End the `wait_for_all` wait if another member already has quorum. Return True if this call ended it."""
         if self._view is None or self._core.is_complete:
             return False
         heard = self._detector.heard
@@ -233,8 +238,10 @@ class QuorumState:
 
     @property
     def agreed_stance(self) -> int:
-        """This node's arbiter mode (whether it relies on the arbiter's vote), as far as the peer has acknowledged that
-        mode.
+        """A code for whether this node needs the arbiter's vote for quorum.
+
+        After the node switches back to using the arbiter, the old code is returned until the peer has acknowledged the
+        switch.
         """
         return self._vote.agreed_stance
 
@@ -257,7 +264,7 @@ class QuorumState:
     # the arbiter
 
     def _pair(self) -> tuple[str, ...]:
-        """Return the sorted voters of a two-node cluster, or an empty tuple for any other size."""
+        """Return the sorted names of the voting nodes if there are exactly two, otherwise an empty tuple."""
         return tuple(sorted(self.nodes)) if len(self.nodes) == 2 else ()
 
     def _other(self) -> str:
@@ -300,7 +307,10 @@ class QuorumState:
         return self._vote.configured and self._vote.is_silent(now)
 
     def status(self, now: Milliseconds) -> tuple[tuple[str, str], ...]:
-        """Return the arbiter's line for `heartbeat status`. Released tools match the prefix "no answer"."""
+        """Return the line about the arbiter that `heartbeat status` prints.
+
+        Do not reword its prefix "no answer", because tools from earlier releases look for it.
+        """
         if not self._vote.configured:
             return ()
         words = "answers"

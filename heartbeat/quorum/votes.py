@@ -17,16 +17,19 @@ _CONFIRM_ADVICE = "if you have verified that {0} is powered off, run 'stonith_ad
 
 
 class QuorumCore:
-    """Counts votes, and keeps the history that the two-node rules need."""
+    """Decides whether a membership has quorum by counting votes.
+
+    It also remembers earlier memberships, which determine whether one node of a two-node cluster may run alone.
+    """
 
     def __init__(
         self, me: str, nodes: tuple[str, ...], initdead_ms: int, *, waits_for_all: bool = False, contested: bool = False
     ) -> None:
         """Create the vote counter of the node `me`.
 
-        `waits_for_all` withholds quorum until this process has shared a membership view with all nodes or with a
-        quorate node. `contested` means that this node went down while both nodes of a two-node cluster may have been
-        running separately.
+        With `waits_for_all`, the node gets no quorum until it has formed a membership either with all nodes or with a
+        node that has quorum. `contested` means that this node last went down during a possible split brain in a
+        two-node cluster.
         """
         self._contested = contested
         self._me = me
@@ -44,7 +47,7 @@ class QuorumCore:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes with a vote."""
+        """The nodes that count towards quorum."""
         return self._nodes
 
     @property
@@ -62,15 +65,19 @@ class QuorumCore:
             self._partners.update(self._other_voters(self._view))
 
     def start_incarnation(self) -> None:
-        """Reset the two-node state for a new incarnation, as after a boot."""
+        """Reset the two-node quorum state as if the node had just booted.
+
+        Call this whenever the messaging layer restarts.
+        """
         self._view = None
         self._partners.clear()
         self._goes_on = self._left_behind = False
 
     def installed(self, view: View, still_heard: tuple[str, ...]) -> None:
-        """Record a new view. `still_heard` lists former members that are alive but have excluded this node.
+        """Record a new cluster membership.
 
-        In a two-node cluster such a peer keeps quorum, so this node must not. This resolves a one-way link failure.
+        `still_heard` lists former members that are still sending heartbeats but have dropped this node, as happens when
+        a link fails in one direction. In a two-node cluster, such a peer keeps quorum, so this node gives it up.
         """
         self._view = view
         if any(name in self._nodes for name in still_heard):
@@ -88,13 +95,17 @@ class QuorumCore:
         self._complete = True
 
     def left_view(self) -> None:
-        """Record that this node has lost its view, so that its peers may act without it."""
+        """Record that this node is no longer a cluster member, which means that its peers may continue without it."""
         self._view = None
         self._partners.clear()
         self._goes_on = False
 
     def result(self, silent_since: Milliseconds, now: Milliseconds, known: Evidence = NOTHING) -> Quorum:
-        """Return the view's quorum. `silent_since` is the last contact with an absent voter, or the start time."""
+        """Return the quorum state of the current membership.
+
+        `silent_since` is the time of the last contact with a voting node that is now absent, or this node's start time
+        if there was no contact.
+        """
         view = self._view
         votes = 0 if view is None else sum(name in self._nodes for name in view.names)
         expected = len(self._nodes)
@@ -161,7 +172,9 @@ class QuorumCore:
         return Milliseconds(silent_since + self._initdead_ms)
 
     def may_become_alone(self, result: Quorum) -> bool:
-        """Return whether this view can gain quorum just by waiting for initdead."""
+        """Return whether this node of a two-node cluster will gain quorum without its peer simply by waiting until
+        `initdead` expires.
+        """
         if self._view is None or self._left_behind:
             return False
         return not result.quorate and result.expected == 2 and result.votes == 1
@@ -175,7 +188,7 @@ class QuorumCore:
         return self._left_behind
 
     def absent_voters(self) -> tuple[str, ...]:
-        """The nodes with a vote that are neither this one nor in the view."""
+        """The other nodes that count towards quorum but are not current members."""
         names = () if self._view is None else self._view.names
         return tuple(name for name in self._nodes if name != self._me and name not in names)
 

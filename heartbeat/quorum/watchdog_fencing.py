@@ -29,15 +29,17 @@ class Beat(Protocol):
 
     @property
     def sender(self) -> Member:
-        """The incarnation that sent the message."""
+        """The node that sent the message, with the generation number that identifies its current run."""
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The incarnations from which the sender receives messages."""
+        """The peers from which the sender is receiving messages."""
 
     @property
     def answers(self) -> tuple[int, ...]:
-        """For each peer in `hears`, the sequence number of that peer's message that the sender acknowledges."""
+        """The sender's acknowledgements: for each peer in `hears`, the sequence number of a message received from that
+        peer.
+        """
 
     @property
     def resets_after_ms(self) -> int:
@@ -47,7 +49,10 @@ class Beat(Protocol):
 
 
 class ResetPromise:
-    """This node's promise to reset itself by watchdog when isolated. It spans all incarnations of the process."""
+    """Tracks this node's promise to its peers that it will reboot by watchdog if it becomes isolated.
+
+    The promise stays in force even if the messaging layer restarts within this process.
+    """
 
     def __init__(self, name: str, keepalive_ms: int, deadtime_ms: int) -> None:
         self._name = name
@@ -122,9 +127,10 @@ class ResetPromise:
 
     @property
     def lease_ms(self) -> int:
-        """How long a peer's acknowledgement of a heartbeat remains valid: half the watchdog timeout.
+        """How long this node may keep feeding its watchdog on the strength of one acknowledged heartbeat.
 
-        Peers wait for twice the timeout before they take over, which leaves a quarter of their wait as a safety margin.
+        The value is half the watchdog timeout, so an isolated node resets within 1.5 timeouts. Peers wait 2 timeouts
+        before they take over, which leaves a safety margin.
         """
         return self._watchdog_ms // 2
 
@@ -135,11 +141,13 @@ class ResetPromise:
 
     @property
     def advertised_ms(self) -> int:
-        """The watchdog timeout that heartbeats advertise, or 0 if no reset is promised."""
+        """The watchdog timeout that this node announces in its heartbeats, or 0 if it does not promise to reset itself
+        when isolated.
+        """
         return self._longest_ms if self.given and self._withdrawn_at is None else 0
 
     def start_incarnation(self) -> None:
-        """Discard the acknowledgements of the previous incarnation."""
+        """Forget which heartbeats the peers have acknowledged, because this node's messaging layer has restarted."""
         self._sent.clear()
         self._vouched.clear()
         self._announced = None
@@ -153,7 +161,10 @@ class ResetPromise:
             self._announced, self._informed = (self.advertised_ms, sequence), set()
 
     def record_acknowledgement(self, heartbeat: Beat, me: Member) -> None:
-        """Record the acknowledgement in a peer's heartbeat, if it has one."""
+        """Record which of this node's heartbeats a peer has acknowledged.
+
+        Do nothing if the peer's heartbeat contains no acknowledgement.
+        """
         if len(heartbeat.answers) != len(heartbeat.hears) or me not in heartbeat.hears:
             return
         answered = heartbeat.answers[heartbeat.hears.index(me)]
@@ -171,11 +182,11 @@ class ResetPromise:
         return min(times) if len(times) == len(view.members) else None
 
     def holds(self, voters: Collection[str], down: Collection[str], now: Milliseconds) -> bool:
-        """Return whether this node can be sure that no majority partition is waiting for its watchdog to reset it.
+        """Return whether this node can be sure that no majority partition is waiting for it to reset by watchdog.
 
-        This is so if a majority of the `voters` recently acknowledged its heartbeats, or if every voter either did so
-        or is `down`. A node that is down forgets this node's promise to reset, and so does not rely on it after
-        restarting.
+        This is true if a majority of the voting nodes recently acknowledged its heartbeats. It is also true if all
+        voting nodes that did not acknowledge them are in `down`, because a node that restarts no longer expects the
+        reset.
         """
         since = now - self.lease_ms
         fresh = [name for name in voters if name == self._name or self._vouched.get(name, since - 1) >= since]
@@ -186,10 +197,11 @@ class ResetPromise:
         return not self.given or self.holds(voters, down, now)
 
     def may_disarm(self, know: Collection[str], voters: Collection[str], down: Collection[str]) -> bool:
-        """Return whether the watchdog may be disarmed although resources are left running.
+        """Return whether this node may disarm its watchdog when it leaves with resources still running.
 
-        `know` lists the nodes that are aware of those resources. Disarming is unsafe if a majority without these nodes
-        could be relying on the reset. Nodes that are `down` do not rely on it, even after they return.
+        `know` lists the nodes that are aware of those resources. Disarming is unsafe if the remaining nodes could form
+        a majority and assume that the watchdog has reset this node. Nodes in `down` make no such assumption, even after
+        they return.
         """
         informed = [name for name in voters if name in know]
         return (
@@ -199,17 +211,22 @@ class ResetPromise:
         )
 
     def broken_by(self, pause_ms: int) -> bool:
-        """Return whether the watchdog should have fired during a pause, which means that it was suspended too."""
+        """Return whether a stall of `pause_ms` was long enough that the watchdog should have reset this machine.
+
+        As the machine is still running, the watchdog must have been suspended too, and the promised reset did not
+        happen.
+        """
         return self.given and pause_ms >= self._watchdog_ms
 
     def settle(
         self, view: View | None, voters: Collection[str], down: Collection[str], now: Milliseconds
     ) -> bool | None:
-        """Give or withdraw this node's promise to reset itself by watchdog when isolated, as conditions require.
+        """Decide whether this node promises its peers to reset itself by watchdog when isolated.
 
-        Return True if the promise was just given, False if it just ended, and None otherwise. `view` is the current
-        membership view if it has a majority. All its members must acknowledge this node's heartbeats before the promise
-        is given. Older releases send no acknowledgements, which would otherwise cause this node to reset.
+        Return True if the promise begins now, False if it ends now, and None if nothing changes. Pass the current
+        membership as `view` only if it has a majority. The promise begins only after all members have acknowledged this
+        node's heartbeats. This prevents needless resets when peers run older releases, which never send
+        acknowledgements.
         """
         wanted = self.wanted and self.possible and len(voters) >= VOTERS_MIN
         if self.advertised_ms > 0 if wanted else not self.given:
@@ -233,7 +250,7 @@ class ResetPromise:
 class PeerPromises:
     """Tracks which peers have promised to reset themselves by watchdog when isolated.
 
-    For each peer, only the last incarnation that shared a membership view with this node counts.
+    A promise belongs to one run of a peer. Only the latest run that was in a membership with this node is tracked.
     """
 
     def __init__(self) -> None:

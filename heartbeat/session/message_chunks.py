@@ -33,10 +33,10 @@ class OutboundStream:
         self._broken_view = 0
 
     def queue(self, view: int, payload: bytes) -> bool:
-        """Queue a message for sending, and return False if the queue is full.
+        """Queue a message for sending, or return False if the queue is full.
 
-        After that, all further messages of the same membership view are rejected too, so that the stream ends instead
-        of having a gap. Messages that were already queued are still sent.
+        After one rejection, all further messages are rejected until the membership (`view`) changes, so that the peer
+        never receives a sequence with a gap. Messages that were already queued are still sent.
         """
         if view <= self._broken_view or self._queued_bytes + len(payload) > self._queued_max:
             self._broken_view = view
@@ -50,7 +50,10 @@ class OutboundStream:
         return self._resend > 0 or (bool(self._queue) and self._kept_bytes < WINDOW_BYTES)
 
     def next_chunk(self, limit: int, ack: int) -> Chunk:
-        """Return the next chunk to send. `limit` applies to new chunks only; retransmitted chunks keep their size."""
+        """Return the next message fragment to send.
+
+        `limit` is the maximum size of a new fragment. A retransmitted fragment keeps its original size.
+        """
         if self._resend:
             chunk = self._kept[-self._resend]
             self._resend -= 1
@@ -88,9 +91,10 @@ class OutboundStream:
         self._resend = len(self._kept)
 
     def drop_older_than(self, view: int) -> None:
-        """Discard the queued messages of earlier views, which can no longer be delivered.
+        """Discard the messages that were queued during memberships older than `view`, because they can no longer be
+        delivered.
 
-        A partly sent message is terminated with a `cut` chunk, so that the receiver discards it.
+        If one of them is partly sent, end it with a chunk marked `cut`, which tells the receiver to discard it.
         """
         if self._offset and self._queue[0][0] < view:
             first_view = self._queue[0][0]
@@ -105,10 +109,10 @@ class InboundStream:
     """Reassembles messages from chunks, accepting each chunk once and in sequence."""
 
     def __init__(self, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """Create an empty inbound stream.
+        """Create an empty stream for messages from a peer.
 
-        `message_max` limits the size of one message, and also the total size of the messages buffered for membership
-        views that this node has not installed yet.
+        `message_max` limits the size of one message. It also limits the total size of messages that arrive early,
+        before the membership in which they were sent has taken effect here.
         """
         self._held_max = message_max
         self.received = 0
@@ -125,10 +129,11 @@ class InboundStream:
         """The latest view for which a message had to be dropped. Its later messages are dropped too."""
 
     def accept(self, chunk: Chunk) -> tuple[int, bytes] | None:
-        """Accept a chunk, and return the view and payload if it completes a message.
+        """Process one received message fragment.
 
-        Duplicates and chunks after a gap are ignored. A gap results from a failed connection, and the sender
-        retransmits from there on another one.
+        If it completes a message, return the number of the membership in which it was sent, and the payload. Duplicate
+        and out-of-sequence fragments are ignored. Fragments go missing only when a connection fails, and the sender
+        then resends them on another connection.
         """
         self.unacknowledged_chunks += 1
         if chunk.sequence != self.received + 1:
@@ -163,7 +168,10 @@ class InboundStream:
         return True
 
     def is_broken_in(self, view: int) -> bool:
-        """Return whether a message of this view was dropped, which forbids delivering the view's later messages."""
+        """Return whether a message sent during the membership `view` was dropped.
+
+        If so, no later message from that membership may be delivered.
+        """
         return view <= self._broken_view
 
     def release(self, view: int) -> list[bytes]:

@@ -25,7 +25,11 @@ class Ack(msgspec.Struct, frozen=True, tag="a", array_like=True):
 
 
 class Chunk(msgspec.Struct, frozen=True, tag="c", array_like=True):
-    """A fragment of a message. Chunks between two incarnations are numbered consecutively from 1."""
+    """A fragment of a message.
+
+    The fragments that one node sends to another are numbered from 1, and the numbering starts again when either node
+    restarts.
+    """
 
     sequence: int
     view: int
@@ -59,7 +63,10 @@ class PeerLinkDown(msgspec.Struct, frozen=True, tag=True):
 
 
 class SegmentReceived(msgspec.Struct, frozen=True, tag=True):
-    """A segment arrived on a connection, in the order in which it was sent there."""
+    """Event: a segment (a message fragment or a control message) arrived on a TCP connection.
+
+    Segments on one connection arrive in the order in which they were sent.
+    """
 
     peer: Member
     link: int
@@ -75,17 +82,23 @@ class SendPayload(msgspec.Struct, frozen=True, tag=True):
 
 
 class MembersChanged(msgspec.Struct, frozen=True, tag=True):
-    """A view was installed here: messages are sent and delivered within it from now on."""
+    """Event: a new cluster membership has taken effect on this node.
+
+    From now on, messages are exchanged only within that membership.
+    """
 
     view: View
 
 
 class MembersLost(msgspec.Struct, frozen=True, tag=True):
-    """This node has lost its view. No messages are sent or delivered until it installs another one."""
+    """Event: this node is no longer a cluster member.
+
+    No messages are sent or delivered until it joins a new membership.
+    """
 
 
 class LifeChanged(msgspec.Struct, frozen=True, tag=True):
-    """This node has started a new incarnation. All streams and their queued data are discarded."""
+    """Event: this node's messaging layer has restarted. All message streams and their queued data are discarded."""
 
     me: Member
 
@@ -98,7 +111,7 @@ SessionEvent = (
 
 
 class SendSegment(msgspec.Struct, frozen=True, tag=True):
-    """Send a segment on a connection."""
+    """A request to send a segment (a message fragment or a control message) on a TCP connection to a peer."""
 
     peer: Member
     link: int
@@ -106,7 +119,10 @@ class SendSegment(msgspec.Struct, frozen=True, tag=True):
 
 
 class CloseLink(msgspec.Struct, frozen=True, tag=True):
-    """Close this connection. No PeerLinkDown is expected for it."""
+    """A request to close a TCP connection to a peer.
+
+    The closure need not be reported back with a `PeerLinkDown` event.
+    """
 
     peer: Member
     link: int
@@ -114,7 +130,10 @@ class CloseLink(msgspec.Struct, frozen=True, tag=True):
 
 
 class StreamBroken(msgspec.Struct, frozen=True, tag=True):
-    """Messages to or from a member were lost, so the current view must end."""
+    """Reports that messages to or from a member were lost.
+
+    Delivery is guaranteed within a membership, so the nodes must now agree on a new one.
+    """
 
     peer: Member
     reason: str

@@ -46,7 +46,7 @@ ACK_TIMER = "session.ack"
 
 
 class _Peer:
-    """The inbound and outbound streams and the connections for one incarnation of a peer."""
+    """The message streams and TCP connections to one peer. They are replaced when that peer restarts."""
 
     def __init__(self, member: Member, message_max: int) -> None:
         self.member = member
@@ -61,7 +61,10 @@ class _Peer:
 
 
 class Session:
-    """Manages all message streams of a node. Each message is delivered at most once, in order and within its view."""
+    """Manages the message streams between this node and its peers.
+
+    Messages are delivered at most once, in order, and only during the cluster membership in which they were sent.
+    """
 
     def __init__(self, me: Member, message_max: int = MESSAGE_BYTES_MAX) -> None:
         """Create the messaging session of the local member `me`, for messages of up to `message_max` bytes."""
@@ -74,7 +77,10 @@ class Session:
         self._ack_asked = False
 
     def handle(self, event: SessionEvent, now: Milliseconds) -> list[SessionEffect]:
-        """Handle one event and return the effects to perform, in order."""
+        """Update the message streams for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
         effects: list[SessionEffect] = []
         match event:
             case PeerLinkUp(member, link):
@@ -113,7 +119,9 @@ class Session:
         effects.append(SendSegment(member, link, Resume(received=peer.inbound.received)))
 
     def _replace(self, member: Member, effects: list[SessionEffect]) -> _Peer:
-        """Create fresh streams for a peer's new incarnation, which must not receive messages meant for the old one."""
+        """Create fresh message streams for a peer that has restarted, so that it does not receive messages queued
+        before its restart.
+        """
         old = self._peers.get(member.name)
         if old is not None:
             effects += [CloseLink(old.member, link, "the peer has restarted") for link in old.links]
@@ -132,10 +140,10 @@ class Session:
             self._choose_link(peer)
 
     def _choose_link(self, peer: _Peer) -> None:
-        """Select the connection for sending to a peer, and retransmit all unacknowledged chunks on it.
+        """Select the TCP connection for sending to a peer, and resend all unacknowledged message fragments on it.
 
-        The oldest connection on which the peer has sent `Resume` is used. An outdated acknowledgement causes only
-        duplicates, which the peer drops, and never a gap.
+        Choose the oldest connection on which the peer has reported how much it has received (`Resume`). If that report
+        is outdated, the peer merely gets duplicates, which it drops.
         """
         for link in peer.links:
             if link in peer.resumed:

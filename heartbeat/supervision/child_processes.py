@@ -77,13 +77,16 @@ class Children:
         return bool(self._earlier)
 
     def start(self, process: ProcessName) -> None:
-        """Start a child process as soon as its predecessor has released its lock."""
+        """Start a child daemon as soon as any previous instance of it has released its lock file."""
         task = asyncio.get_running_loop().create_task(self._start(process))
         self._starting[process] = task
         task.add_done_callback(_reraise)
 
     def attached(self, event: ChildAttached) -> None:
-        """Adopt a connecting child that a previous daemon started, and cancel the start of its replacement."""
+        """Handle a connection from a child daemon.
+
+        If it was started by a previous heartbeat daemon, supervise it from now on instead of starting a new instance.
+        """
         if event.pid in self._watched:
             return
         waiting = self._starting.pop(event.process, None)
@@ -190,10 +193,10 @@ class Children:
 
 
 def _make_killable(pid: int) -> None:
-    """Remove the protection from the OOM killer that a process inherited from the systemd unit.
+    """Let the OOM killer kill a process, by removing the protection that it inherited from the systemd unit.
 
-    Resources inherit the setting from lrmd, and a protected resource that leaks memory would take down the machine. The
-    risk for lrmd is low, because it is small and its resources survive it.
+    Otherwise resources would inherit that protection from lrmd, and a resource that leaks memory could take down the
+    machine. lrmd itself is at little risk: it uses little memory, and resources keep running if it is killed.
     """
     with contextlib.suppress(OSError):
         Path(f"/proc/{pid}/oom_score_adj").write_text("0", encoding="ascii")

@@ -20,11 +20,11 @@ class EmergencyStop:
         self._replacements = 0
 
     def next_step(self, *, executor_runs: bool, any_active: bool, self_stop_finished: bool) -> StopStep:
-        """Return the next step of the emergency stop (`wait`, `replace` the executor) or its result (`empty`,
-        `failed`).
+        """Return what to do next while stopping all resources in an emergency.
 
-        If the executor has finished stopping resources, any that is still active either failed to stop or was
-        deliberately left running. No further stop is attempted in either case.
+        `wait` means keep waiting, and `replace` means start a new executor. `empty` means that all resources have
+        stopped, and `failed` that some have not. Once the executor has finished, no stop is retried, because any
+        remaining resource either failed to stop or was deliberately left running.
         """
         if executor_runs:
             return "wait"

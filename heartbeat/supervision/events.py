@@ -14,7 +14,7 @@ SUPERVISOR_TIMERS = "supervisor."
 
 
 class Begin(msgspec.Struct, frozen=True, tag=True):
-    """The first event: start the children."""
+    """The first event that the process supervisor receives. It makes the supervisor start the child daemons."""
 
 
 class StopNodeAsked(msgspec.Struct, frozen=True, tag=True):
@@ -57,7 +57,7 @@ class ChildAttached(msgspec.Struct, frozen=True, tag=True):
 
 
 class ChildDetached(msgspec.Struct, frozen=True, tag=True):
-    """The connection of a child ended."""
+    """Event: a child process's connection to the heartbeat daemon has closed."""
 
     process: ProcessName
     pid: int
@@ -76,7 +76,9 @@ class ControllerTold(msgspec.Struct, frozen=True, tag=True):
 
 
 class CompanyChanged(msgspec.Struct, frozen=True, tag=True):
-    """Reports whether the view contains other nodes that could take over this node's resources."""
+    """Event: tells the process supervisor whether the cluster has other members that could take over this node's
+    resources.
+    """
 
     accompanied: bool
 
@@ -100,9 +102,10 @@ SupervisorEvent = (
 
 
 class ToController(msgspec.Struct, frozen=True, tag=True):
-    """Send a message to the controller.
+    """A request to send a message to the local controller.
 
-    If it is not attached, drop the message; `Welcome` brings it up to date later.
+    If the controller is not connected, the message is dropped. This is harmless, because the controller receives the
+    complete state (`Welcome`) when it connects.
     """
 
     message: HeartbeatToController
@@ -115,7 +118,10 @@ class TellExecutor(msgspec.Struct, frozen=True, tag=True):
 
 
 class StartProcess(msgspec.Struct, frozen=True, tag=True):
-    """Start a child once its predecessor has released its lock. `ProcessStarted` and `ProcessExited` follow."""
+    """A request to start a child daemon once any previous instance has released its lock file.
+
+    The start and the eventual exit are reported as `ProcessStarted` and `ProcessExited` events.
+    """
 
     process: ProcessName
 
@@ -128,7 +134,7 @@ class KillProcess(msgspec.Struct, frozen=True, tag=True):
 
 
 class EndHeartbeat(msgspec.Struct, frozen=True, tag=True):
-    """Exit the daemon. No later effect is performed."""
+    """A request to exit the heartbeat daemon. Any requests that follow it are not carried out."""
 
     code: int
     reason: str

@@ -166,9 +166,9 @@ class Supervisor:
     def ready(self) -> bool:
         """Whether the node may be a cluster member.
 
-        Initially the controller must be connected, and the executor must report either that no resource is active or
-        that all leftover resources are known and will be probed. The node then stays ready until its shutdown is
-        complete, even if those daemons crash.
+        To become ready, it needs a connected controller and a report from the executor. The report must say either that
+        no resource is active, or that all resources left from an earlier run are known and will be probed. The node
+        then stays ready until its shutdown is complete, even if the controller or executor crashes.
         """
         return self._was_ready and self._phase is not NodePhase.OVER
 
@@ -181,7 +181,10 @@ class Supervisor:
         return (*stopping, *((child.name, _describe(child)) for child in (self._lrmd, self._crmd)))
 
     def handle(self, event: SupervisorEvent, now: Milliseconds) -> list[SupervisorEffect]:
-        """Handle one event and return the effects to perform, in order."""
+        """Update the supervisor's state for one event.
+
+        Return the requests (effects) that the caller must carry out, in order.
+        """
         effects: list[SupervisorEffect] = []
         match event:
             case Begin():
@@ -374,7 +377,10 @@ class Supervisor:
             effects.append(TellExecutor(StopEverything(reason)))
 
     def _finish_controller_drain(self, effects: list[SupervisorEffect]) -> None:
-        """Announce to the peers that the controller is gone, so that they can take over, and restart the controller."""
+        """Finish recovering from a controller failure, now that the local resources have stopped.
+
+        Tell the peers that the controller is down, so that they take over, and restart the controller.
+        """
         self._surrender_reason = ""
         self._controller = "gone"
         effects.append(CancelTimer(_SURRENDER_TIMER))
@@ -399,7 +405,10 @@ class Supervisor:
             effects.append(ToController(StopRequested(reason)))
 
     def _end_within(self, within_ms: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """Set the deadlines for a system shutdown, reserving the last fifth of the time for lrmd's stops."""
+        """Set deadlines so that the node stops within `within_ms` during a system shutdown.
+
+        The last fifth of that time is reserved for lrmd to stop any remaining resources.
+        """
         if within_ms and not self._machine_goes_down:
             self._machine_goes_down = True
             effects.append(SetTimer(_LAST_CALL_TIMER, Milliseconds(now + within_ms * 4 // 5)))
@@ -417,7 +426,10 @@ class Supervisor:
             effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
 
     def _leave(self, child: _Child, effects: list[SupervisorEffect]) -> None:
-        """Announce a clean leave. This is safe because lrmd reported no active resources and has since exited."""
+        """Tell the peers that this node is leaving cleanly and needs no fencing.
+
+        This is safe because lrmd reported no active resources and has since exited.
+        """
         if self._phase is NodePhase.OVER:
             return
         assert child is self._lrmd
@@ -445,9 +457,10 @@ class Supervisor:
         return patience.step(now)
 
     def _next_step(self, timer: str, now: Milliseconds) -> SetTimer | None:
-        """Return the next timer to set for a child process's timeout, which is counted down in several steps.
+        """Continue counting down a child process's timeout, which runs as a series of shorter timers.
 
-        Return None if the timeout has expired or `timer` does not belong to such a timeout.
+        Given the timer that just fired, return the next one to set. Return None if the timeout is used up, or if
+        `timer` is not part of such a series.
         """
         limit = self._limits.get(timer)
         if limit is None:

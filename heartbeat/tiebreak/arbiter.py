@@ -45,7 +45,10 @@ class Arbiter:
         """The generation, sequence number and arrival time of each node's latest request."""
 
     def handle_request(self, ask: Ask, now: Milliseconds) -> ArbiterAnswer | None:
-        """Handle a node's request and return the reply, or None if the request is invalid or outdated."""
+        """Handle a node's request to the arbiter, such as for its tie-breaking vote.
+
+        Return the reply, or None if the request is invalid or outdated.
+        """
         name = ask.sender.name
         if len(ask.voters) != 2 or name not in ask.voters or list(ask.voters) != sorted(set(ask.voters)):
             return None

@@ -178,10 +178,10 @@ def _listen(address: str, port: int) -> socket.socket:
 
 
 def _reply_source(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
-    """Return ancillary data that sends a reply from the address that received the request.
+    """Return the `sendmsg` ancillary data that makes a UDP reply come from the address to which the request was sent.
 
-    Nodes reject replies from any other address. The routing table selects the interface unless the address is
-    link-local.
+    Nodes reject replies from any other address. The outgoing interface is left to the routing table, unless the address
+    is link-local.
     """
     return [
         (level, kind, data if is_link_local(socket.inet_ntop(socket.AF_INET6, data[:16])) else data[:16] + bytes(4))
@@ -190,9 +190,10 @@ def _reply_source(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, by
 
 
 def _serve(served: ArbiterServer, sock: socket.socket, keys_path: Path) -> None:
-    """Answer requests until a vote cannot be saved.
+    """Run the arbiter's request loop.
 
-    The process must then exit, since its state differs from the disk.
+    The loop ends only if a vote cannot be written to disk. The process must then exit, because its state in memory no
+    longer matches the saved state.
     """
     read_at = keys_path.stat().st_mtime_ns
     while True:

@@ -33,9 +33,9 @@ class ArbitersVote:
         self.start_incarnation()
 
     def start_incarnation(self) -> None:
-        """Reset the state for a new incarnation of this node.
+        """Forget the arbiter's vote, and any agreement with the peer to operate without the arbiter.
 
-        Discard the arbiter's vote and the agreement with the peer on whether to use the arbiter.
+        Call this when this node's messaging layer restarts.
         """
         self._sequence = self._answered = self._wanted_since = 0
         self._state = "open"
@@ -55,7 +55,10 @@ class ArbitersVote:
     # the other node
 
     def sent(self, sequence: int) -> None:
-        """Record that a heartbeat with the current arbiter mode was sent."""
+        """Record that heartbeat number `sequence` was sent.
+
+        Each heartbeat tells the peer whether this node relies on the arbiter.
+        """
         if self.stance == COUNTS_ON_ARBITER and self._claimed_by is None:
             self._claimed_by = sequence
 
@@ -70,16 +73,19 @@ class ArbitersVote:
 
     @property
     def agreed_stance(self) -> int:
-        """The arbiter mode in effect, which states whether this node relies on the arbiter's vote.
+        """A code for whether this node needs the arbiter's vote for quorum.
 
-        After this node switches away from WITHOUT_ARBITER, that mode still applies until the peer has acknowledged the
-        switch.
+        After the node switches back to using the arbiter, the value stays WITHOUT_ARBITER until the peer has
+        acknowledged the switch.
         """
         return self.stance if self._claim_heard else WITHOUT_ARBITER
 
     @property
     def is_dispensed_with(self) -> bool:
-        """Whether both nodes operate without the arbiter. A peer with no arbiter configured always does."""
+        """Whether both nodes have agreed to decide quorum without the arbiter.
+
+        A peer that has no arbiter configured counts as agreeing.
+        """
         mine = self.stance != COUNTS_ON_ARBITER or not self._claim_heard
         return mine and self._other in (NO_ARBITER, WITHOUT_ARBITER)
 

@@ -6,7 +6,10 @@ from heartbeat.messages import Member
 
 
 class Ask(msgspec.Struct, frozen=True, tag="ask", array_like=True):
-    """A node's status report to the arbiter, sent periodically. It also requests the vote when that is needed."""
+    """A node's periodic status message to the arbiter of a two-node cluster.
+
+    The node also uses it to request the tie-breaking vote.
+    """
 
     sender: Member
     sequence: int
@@ -31,7 +34,10 @@ class Ask(msgspec.Struct, frozen=True, tag="ask", array_like=True):
 
 
 class ArbiterAnswer(msgspec.Struct, frozen=True, tag="answer", array_like=True):
-    """The arbiter's reply, which names the holder of the vote. It is sent only after the vote is on disk."""
+    """The arbiter's reply, which says which node has been given the tie-breaking vote.
+
+    The arbiter saves that decision to disk before replying.
+    """
 
     sender: Member
     sequence: int

@@ -36,10 +36,11 @@ class PingNode:
         return self._since if not self.configured or self.reaches(now) else now
 
     def allows_survivor(self, silent_since: Milliseconds, now: Milliseconds) -> bool:
-        """Return whether the ping results allow a node that has lost its peer to continue.
+        """Return whether the ping results show that this node, which has lost its peer, is not the isolated one and may
+        continue.
 
-        Once the peer has been silent for half of deadtime, the cause is not just packet loss. A reply to a ping that
-        was sent after that point shows that this node is not the isolated one.
+        Only a reply to a ping sent after the peer had been silent for half of deadtime counts. A shorter silence could
+        be ordinary packet loss.
         """
         if not self.configured:
             return True

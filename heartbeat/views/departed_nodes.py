@@ -11,7 +11,10 @@ NEVER = Milliseconds(0)
 
 
 class Departed:
-    """Tracks which nodes outside the view are known to be down and which are lost."""
+    """Tracks the nodes that are no longer members.
+
+    Each is either known to be down, or lost and possibly still running.
+    """
 
     def __init__(self) -> None:
         self._incarnations: dict[str, int] = {}
@@ -24,7 +27,10 @@ class Departed:
     def installed(
         self, view: View, left: tuple[str, ...], lost: tuple[str, ...] = (), detected_at: Milliseconds = NEVER
     ) -> None:
-        """Record a new view. The nodes in `left` left cleanly, and those in `lost` did not."""
+        """Record a new cluster membership.
+
+        The nodes in `left` shut down cleanly, and those in `lost` disappeared without notice.
+        """
         self._down.update({name: self._incarnations.get(name, 0) for name in left})
         self._lost.update(dict.fromkeys(lost, detected_at))
         for member in view.members:
@@ -36,7 +42,8 @@ class Departed:
     def fenced(self, name: str, generation: int, view: View | None) -> None:
         """Record that a node was fenced and is therefore down.
 
-        If the node is still a member, this applies only if `generation` identifies its current incarnation.
+        If the node is still a member, `generation` must match its current run. Otherwise it has restarted since the
+        fencing, and nothing is recorded.
         """
         if view is None:
             return
@@ -46,11 +53,17 @@ class Departed:
             self._down[name] = generation
 
     def forget(self) -> None:
-        """Discard the list of down nodes, because they may restart unnoticed while this node has no view."""
+        """Forget which nodes are known to be down.
+
+        While this node is not a cluster member, they could restart without it noticing.
+        """
         self._down.clear()
 
     def known_down(self, view: View | None) -> tuple[str, ...]:
-        """Return the sorted names of the non-members that are known to be down. Empty if there is no view."""
+        """Return the sorted names of the non-members that are known to be down.
+
+        The result is empty while this node is not a member itself.
+        """
         return () if view is None else tuple(sorted(name for name in self._down if name not in view.names))
 
     def lost(self, view: View | None) -> tuple[tuple[str, ...], Milliseconds]:

@@ -30,13 +30,16 @@ class DrainingPeers:
         return tuple(sorted(self._incarnations))
 
     def stop_failed(self, down: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the nodes that reported a failed stop, have not rejoined, and are not known to be `down`."""
+        """Return the crashed peers whose resources may still be running because a stop failed.
+
+        Peers that have since rejoined, or that are listed in `down`, are left out.
+        """
         return tuple(sorted(name for name in self._failed if name not in down))
 
     def on_announcement(self, word: LastWord, now: Milliseconds) -> list[DrainEffect]:
-        """Process a message in which a peer whose daemon crashed reports on stopping its resources.
+        """Process a crashed peer's report on its progress in stopping its resources.
 
-        The caller must have checked that no later incarnation of that peer is known.
+        The caller must first check that the peer has not restarted since it sent the report.
         """
         name = word.sender.name
         known = self._incarnations.get(name)
@@ -70,7 +73,10 @@ class DrainingPeers:
         return [Note("warning", "peer.emptying_silent", text, {"peer": name})]
 
     def installed(self, view: View) -> list[DrainEffect]:
-        """Stop tracking nodes that have rejoined as a new incarnation, since they report their own resources."""
+        """Stop tracking crashed peers that have restarted and rejoined in the new membership `view`.
+
+        They now report the state of their resources in the normal way.
+        """
         for member in view.members:
             if member > self._failed.get(member.name, member):
                 del self._failed[member.name]

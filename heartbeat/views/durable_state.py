@@ -12,7 +12,10 @@ Voting for a reserved number needs no write, so a failover does not wait for the
 
 
 class DurableStateTracker:
-    """Tracks requested and completed writes of the durable state. A write counts only after `Persisted`."""
+    """Tracks the pending and completed writes of the heartbeat daemon's state file.
+
+    A change counts as saved only when the `Persisted` event confirms its write.
+    """
 
     def __init__(self, saved: DurableState) -> None:
         self._asked = saved
@@ -31,34 +34,42 @@ class DurableStateTracker:
         return self._asked
 
     def allocate_generation(self) -> Persist:
-        """Return the disk write that allocates this node's next incarnation number and reserves membership view
-        numbers.
+        """Return a request to save the next generation number, which identifies a new run of this node, in the state
+        file.
+
+        The same write reserves a block of sequence numbers for future memberships.
         """
         return self._save(
             replace(self._asked, generation=self._asked.generation + 1, voted=self._asked.voted + RESERVE)
         )
 
     def save_voters(self, nodes: tuple[str, ...]) -> Persist:
-        """Return the write that stores a new list of voters."""
+        """Return a request to save a new list of voting nodes in the state file."""
         return self._save(replace(self._asked, nodes=nodes))
 
     def contest(self, contested: bool) -> list[Persist]:
-        """Return the disk write, if any, that records whether this node runs alone while its peer may be fencing it.
+        """Return a request to save the `contested` flag in the state file.
 
-        The flag is `DurableState.contested`. Its write is deferred while others are pending, so that it never delays a
-        membership vote. Call this again after each write.
+        The flag means that this node is running alone while its peer may be fencing it. No request is returned if the
+        flag is unchanged. Nor is one returned while other writes are pending, to avoid delaying a membership vote, so
+        call this again after each write.
         """
         if self._waiting or contested == self._asked.contested:
             return []
         return [self._save(replace(self._asked, contested=contested))]
 
     def covers(self, number: int) -> bool:
-        """Return whether a view number is reserved on disk, so that it cannot be reused after a crash."""
+        """Return whether the state file already marks the membership sequence number `number` as used.
+
+        This guarantees that the node will not use the number again after a crash.
+        """
         return number <= self._synced.voted
 
     def reserve(self, number: int) -> list[Persist]:
-        """Return the disk write that reserves membership view numbers up to and beyond `number`, if too few are
-        reserved.
+        """Return a request to mark a block of membership sequence numbers, extending beyond `number`, as used in the
+        state file.
+
+        No request is returned if enough numbers are already reserved.
         """
         if number + RESERVE // 2 <= self._asked.voted:
             return []

@@ -17,7 +17,10 @@ DetectorEffect = SetTimer | CancelTimer | Note
 
 @dataclass(slots=True)
 class _Peer:
-    """The latest known incarnation of a peer. It is kept after a loss, so that old packets cannot revive the peer."""
+    """The failure detector's record of a peer's most recent run.
+
+    The record is kept after the peer is lost, so that delayed packets cannot make it appear alive again.
+    """
 
     heartbeat: Heartbeat
     heard_at: Milliseconds
@@ -29,7 +32,11 @@ class _Peer:
 
 
 class Detector:
-    """Tracks the live peers: those that are not suspected and whose latest heartbeat is younger than deadtime."""
+    """The failure detector, which tracks which peers are alive.
+
+    A peer is alive if its last heartbeat arrived within deadtime and it has not been explicitly declared lost with
+    `suspect`.
+    """
 
     def __init__(self, deadtime_ms: int, warntime_ms: int) -> None:
         self._deadtime_ms = deadtime_ms
@@ -50,13 +57,13 @@ class Detector:
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The incarnations of the live peers, sorted by name."""
+        """The live peers, each with the generation number of its current run, sorted by name."""
         return self._hears
 
     def reachable_set(self, name: str) -> frozenset[Member]:
-        """Return the set of a peer and all nodes whose heartbeats that peer receives.
+        """Return the nodes whose heartbeats the peer `name` receives, plus that peer itself.
 
-        Equal sets are the same object, for fast comparison.
+        Equal sets are returned as the same object, so that they can be compared quickly.
         """
         peer = self._peers[name]
         if peer.circle is None:
@@ -72,12 +79,15 @@ class Detector:
         return [self._timer(name, self._peers[name].heard_at) for name in self._heard]
 
     def is_superseded(self, member: Member) -> bool:
-        """Return whether a later incarnation of the member's node has been seen."""
+        """Return whether the node is known to have restarted since the run that `member` identifies."""
         peer = self._peers.get(member.name)
         return peer is not None and peer.heartbeat.sender.generation > member.generation
 
     def all_understand(self, kind: int) -> bool:
-        """Return whether at least one peer has been seen and all seen peers support the given feature level."""
+        """Return whether all peers seen so far support the protocol feature `kind`.
+
+        Return False if no peer has been seen.
+        """
         return bool(self._peers) and all(peer.heartbeat.understands >= kind for peer in self._peers.values())
 
     def is_late(self, name: str, now: Milliseconds) -> bool:
@@ -86,11 +96,13 @@ class Detector:
         return peer is None or now - peer.heard_at > self._warntime_ms
 
     def announced_leave(self, member: Member) -> bool:
-        """Return whether an incarnation announced that it is leaving, even if the node has since restarted."""
+        """Return whether a node announced a clean shutdown during the run that `member` identifies, even if it has
+        since restarted.
+        """
         return self._goodbyes.get(member.name) == member
 
     def lost_at(self, member: Member) -> Milliseconds | None:
-        """Return the time at which an incarnation was declared lost, or None."""
+        """Return when a node was declared lost during the run that `member` identifies, or None if it was not."""
         incarnation, at = self._lost.get(member.name, (None, None))
         return at if incarnation == member else None
 
@@ -99,7 +111,10 @@ class Detector:
         return max((self._peers[name].heard_at for name in names if name in self._peers), default=None)
 
     def receive(self, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
-        """Process a heartbeat and return whether the peer's state changed, with the effects. Stale ones are ignored."""
+        """Process a peer's heartbeat, ignoring it if it is outdated.
+
+        Return whether the peer's state changed, and the requests (effects) that the caller must carry out.
+        """
         name = heartbeat.sender.name
         peer = self._peers.get(name)
         if peer is None:
@@ -160,10 +175,11 @@ class Detector:
         return changed, effects
 
     def expire(self, name: str, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
-        """Handle a peer's timer and return whether the peer is now lost, with the effects.
+        """Handle the expiry of a peer's failure detection timer.
 
-        Resetting the timer on every heartbeat would dominate the CPU time in a large cluster. It is therefore
-        rescheduled only when it fires early. With many peers, all timers are rescheduled together to save wake-ups.
+        Return whether the peer is now lost, and the requests (effects) that the caller must carry out. The timer also
+        fires for healthy peers and is then set again, because resetting it on every heartbeat would use too much CPU in
+        a large cluster. With many peers, all their timers are set again together to save wake-ups.
         """
         peer = self._peers.get(name)
         if peer is None or not peer.alive:
@@ -185,7 +201,10 @@ class Detector:
         ]
 
     def suspect(self, member: Member, reason: str, now: Milliseconds) -> list[DetectorEffect]:
-        """Treat a live peer as lost for deadtime regardless of its heartbeats, for example after message loss."""
+        """Treat a peer as lost for one deadtime period, even if its heartbeats keep arriving.
+
+        This is used, for example, when messages from it were lost.
+        """
         peer = self._peers.get(member.name)
         if peer is None or not peer.alive or peer.heartbeat.sender != member:
             return []

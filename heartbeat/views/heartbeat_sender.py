@@ -37,9 +37,10 @@ class HeartbeatExtras(msgspec.Struct, frozen=True):
 
 
 class Announcer:
-    """Creates this node's consecutively numbered heartbeats, and rate-limits the extra ones sent on state changes.
+    """Creates this node's consecutively numbered heartbeats, and rate-limits the extra ones that are sent on state
+    changes.
 
-    Each incarnation of the node has its own instance.
+    A new instance is created whenever the messaging layer restarts.
     """
 
     def __init__(self, me: Member, timing: Timing) -> None:
@@ -63,10 +64,12 @@ class Announcer:
     def is_due(
         self, words: AdvertisedState, now: Milliseconds, *, is_adrift: bool = False, others: int = 0
     ) -> SetTimer | bool:
-        """Return whether a state change requires an extra heartbeat now, or a timer if the rate limit delays it.
+        """Decide whether a change in this node's state needs an extra heartbeat.
 
-        The limit prevents a flood while many nodes start. `is_adrift` means that the membership view must be replaced
-        and no replacement is being voted on. `others` is the number of peers that this node waits for at startup.
+        Return True to send one now, False if none is needed, or a timer to set if the heartbeat must wait. Extra
+        heartbeats are rate-limited, to prevent a flood while many nodes start. `is_adrift` means that the membership is
+        outdated and no vote on a new one is in progress. `others` is the number of peers that this node waits for at
+        startup.
         """
         if words == self._said:
             return False
@@ -94,11 +97,11 @@ class Announcer:
         return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
 
     def _cannot_wait(self, words: AdvertisedState, said: AdvertisedState, others: int) -> bool:
-        """Return whether a change of this node's state must be announced to the peers urgently.
+        """Return whether a change in this node's state needs an urgent heartbeat.
 
-        Urgent changes are the loss of the membership view or the controller, the arrival of the last node needed for
-        the first view, and a new view that this node coordinates. In the last case, the heartbeat also informs any
-        member that missed the `Install` message.
+        It does if the node has lost its membership or its controller, or if the last peer awaited at startup has
+        appeared. It also does when a membership that this node proposed takes effect, in case a member missed the
+        `Install` message.
         """
         if not words.installed and _is_complete(words, others) and not _is_complete(said, others):
             return True
@@ -107,7 +110,7 @@ class Announcer:
         return words.controller not in (said.controller, "up")
 
     def next_heartbeat(self, words: AdvertisedState, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
-        """Return the effect that sends the next heartbeat to all nodes."""
+        """Build the next heartbeat, and return a request to send it to all nodes."""
         self._said, self._news, self._lost_at = words, None, None
         self._said_at = now
         self._sequence += 1

@@ -45,18 +45,15 @@ def _missing_edges(candidates: Sequence[Candidate]) -> Iterator[tuple[Member, Me
 def choose(
     me: Candidate, others: Sequence[Candidate], keep: frozenset[Member], tear: bool = False
 ) -> tuple[Candidate, ...]:
-    """Choose the members of the next membership view: nodes that include `me` and can all reach each other.
+    """Choose the nodes for the next membership.
 
-    The result is a clique of the connectivity graph, sorted by the members' priority for proposing the view. Members of
-    `keep`, the intact part of the current view, are preferred. Further criteria are timely heartbeats, the number of
-    candidates from the same view, the number of connections, and the name.
-
-    The members of another existing view are taken either all or not at all. With `tear`, some of them may be taken if
-    the result is larger than their view. Together with the preference for the current view, this stops two partitions
-    from competing for a node that can reach both.
-
-    Finding a maximum clique is NP-hard, so this makes one deterministic greedy pass. The result is exact if the graph
-    is a clique with some nodes disconnected.
+    They include `me` and can all reach each other. The result is sorted in the order in which the nodes take turns to
+    propose it. Current members that are still connected (`keep`) are preferred. Other nodes are ranked by timely
+    heartbeats, the number of candidates from their partition, their number of connections, and their name. The nodes of
+    another partition are taken either all or not at all. With `tear`, some of them may be taken if the result is larger
+    than that partition. These rules stop two partitions from competing for a node that can reach both. Finding the
+    largest such set (a maximum clique) is NP-hard, so this makes one deterministic greedy pass. The result is optimal
+    if the only fault is that some nodes are completely disconnected.
     """
     reachable = [other for other in others if connected(me, other)]
     refused: list[ViewId] = []
@@ -100,13 +97,20 @@ def _torn_views(clique: list[Candidate], keep: frozenset[Member], tear: bool) ->
 
 
 def _in_order_of_proposal(clique: list[Candidate]) -> tuple[Candidate, ...]:
-    """Sort a clique so that the members of the largest existing view come first and joining nodes come last."""
+    """Sort the nodes of a planned membership into the order in which they take turns to propose it.
+
+    Nodes from the largest existing partition come first, and newly joining nodes last.
+    """
     strength = _strength(clique)
     return tuple(sorted(clique, key=lambda one: (strength[one.view], one.member.name)))
 
 
 def _strength(candidates: Sequence[Candidate]) -> dict[ViewId | None, tuple[int, int, str]]:
-    """Return sort keys that rank views by number of candidates and then by recency. Nodes without a view come last."""
+    """Return sort keys that rank the partitions from which the candidate nodes come.
+
+    Partitions with more candidates rank first, then those formed more recently. Nodes that belong to no partition come
+    last.
+    """
     counts = Counter(candidate.view for candidate in candidates)
     return {
         view: (0, 0, "") if view is None else (-count, -view.number, view.coordinator) for view, count in counts.items()

@@ -47,7 +47,7 @@ EVALUATE_TIMER = "membership.look"
 
 
 class Dropped(msgspec.Struct, frozen=True):
-    """This node has left its view without installing another one."""
+    """Reports that this node has dropped out of its cluster membership without joining a new one."""
 
     reason: str
 
@@ -59,7 +59,10 @@ _Signature = tuple[tuple[Member, ...], tuple[int, ...]]
 
 
 class Membership:
-    """The membership state of one incarnation. `view` always includes this node, and its number only increases."""
+    """Runs the membership protocol for one run of this node.
+
+    `view` is the current membership. It always includes this node, and each new one has a higher sequence number.
+    """
 
     def __init__(
         self, me: Member, timing: Timing, promises: DurableStateTracker, detector: Detector, voted: int
@@ -93,17 +96,17 @@ class Membership:
 
     @property
     def view(self) -> View | None:
-        """The installed view, or None."""
+        """The cluster membership currently in effect, or None if this node is not a member."""
         return self._view
 
     @property
     def installed(self) -> int:
-        """The highest view number that this incarnation has installed."""
+        """The sequence number of the latest membership that has taken effect during this run of the node."""
         return self._installed
 
     @property
     def voted(self) -> int:
-        """The highest view number that this node voted for."""
+        """The highest sequence number of any membership proposal that this node has voted for."""
         return self._agreement.voted
 
     @property
@@ -113,23 +116,28 @@ class Membership:
 
     @property
     def is_agreeing(self) -> bool:
-        """Whether this node is collecting votes or its view must be replaced."""
+        """Whether a membership change is in progress or needed: either this node is collecting votes, or its current
+        membership is outdated.
+        """
         return self._agreement.own_ballot is not None or self._bound_at is not None
 
     @property
     def is_adrift(self) -> bool:
-        """Whether the view must be replaced and no replacement is being voted on."""
+        """Whether the current membership is outdated, but no vote on a new one is in progress."""
         return self._bound_at is not None and self._agreement.ballot is None
 
     def is_overdue(self, now: Milliseconds) -> bool:
-        """Return whether the deadline for leaving a broken view has passed although its timer has not fired yet."""
+        """Return whether this node should already have given up its membership, which is no longer fully connected.
+
+        This detects a missed deadline even before the timer for it fires.
+        """
         return self._bound_at is not None and now > self._bound_at and not self._is_intact(now)
 
     def vouches_for(self, member: Member, now: Milliseconds) -> bool:
-        """Return whether `member` is in this node's membership view and this node has no open vote to exclude it.
+        """Return whether this node still counts `member` as part of the cluster and has not recently voted for a
+        membership without it.
 
-        A vote counts as open until the proposing node must have abandoned the voting round, even if that node was
-        paused.
+        A vote is recent until its voting round is certain to be over, even if the proposing node stalled.
         """
         bound = self._timing.round_ms + self._timing.deadtime_ms
         in_view = self._view is not None and member in self._view.members
@@ -138,25 +146,28 @@ class Membership:
     # events
 
     def begin(self, expected: tuple[str, ...], ready: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """Start the protocol. The first view forms when all expected nodes are present, or after initdead."""
+        """Start the membership protocol.
+
+        The first membership forms when all expected nodes are present, or when `initdead` expires.
+        """
         self._expected = expected
         self._ready = ready
         return [SetTimer(INITDEAD_TIMER, Milliseconds(now + self._timing.initdead_ms)), *self._evaluate(now)]
 
     def retime(self, timing: Timing) -> None:
-        """Apply new timeouts to future rounds and timers."""
+        """Use new timeouts for future membership votes and timers."""
         self._timing = timing
         self._agreement.resend_ms, self._agreement.round_ms = timing.resend_ms, timing.round_ms
 
     def set_ready(self, ready: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """Set whether this node may join a view. This does not remove it from its current view."""
+        """Set whether this node may join a cluster membership. A node that is already a member stays one."""
         self._ready = ready
         return self._evaluate(now)
 
     def close(self, now: Milliseconds) -> list[MembershipEffect]:
         """Stop admitting new members, because this node is about to exit and leave resources running.
 
-        Only the current members know which resources those are.
+        A new member would not know about those resources.
         """
         self._closed = True
         return self._evaluate(now)
@@ -170,11 +181,14 @@ class Membership:
         return [*effects, *self._evaluate_soon(now)] if changed else effects
 
     def on_peer_lost(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Re-evaluate the view after the failure detector declared a peer lost."""
+        """Check whether the membership must change after the failure detector has declared a peer lost."""
         return self._evaluate(now)
 
     def packet(self, packet: AgreementPacket, now: Milliseconds) -> list[MembershipEffect]:
-        """Process a view agreement packet, unless its sender is not a live peer."""
+        """Process a packet of the membership voting protocol, such as a proposal or a vote.
+
+        Ignore it unless the sender is a live peer.
+        """
         known = self._detector.heard.get(packet.sender.name)
         if known is None or known.sender != packet.sender or self._leaving:
             return []
@@ -192,7 +206,7 @@ class Membership:
                 return self._perform(self._agreement.installed_elsewhere(view), now)
 
     def on_persisted(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Continue a vote that was waiting for a disk write."""
+        """Cast a membership vote that had to wait until the state file was written."""
         return self._perform(self._agreement.on_persisted(now), now)
 
     def timer(self, name: str, now: Milliseconds) -> list[MembershipEffect]:
@@ -207,7 +221,7 @@ class Membership:
         return self._evaluate(now)
 
     def leave(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Leave the view and stop participating, for a clean shutdown."""
+        """Leave the cluster membership and stop voting on new ones, for a clean shutdown."""
         self._leaving = True
         self._view = None
         return self._perform(self._agreement.forget_ballot(), now)
@@ -215,7 +229,10 @@ class Membership:
     # the wanted view
 
     def _evaluate_soon(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Re-evaluate the view, after a short delay if necessary to batch updates from many peers."""
+        """Check whether the membership must change.
+
+        The check may be delayed briefly, so that it covers updates from many peers.
+        """
         at = Milliseconds(self._looked_at + self._timing.search_interval_ms(len(self._detector.heard)))
         if self._news_at is not None:
             return []
@@ -225,7 +242,9 @@ class Membership:
         return [SetTimer(EVALUATE_TIMER, at)]
 
     def _evaluate(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Check the connectivity between nodes, and seek a new view if the current one no longer matches it."""
+        """Check which nodes can reach each other, and start a membership change if that no longer matches the current
+        membership.
+        """
         if self._leaving:
             return []
         known_at = now if self._news_at is None else self._news_at
@@ -240,7 +259,10 @@ class Membership:
         return [*effects, *self._propose_when_due(wish, now)]
 
     def _is_intact(self, now: Milliseconds) -> bool:
-        """Return whether all members are present and connected to each other. True if there is no view."""
+        """Return whether all current members are alive and can reach each other.
+
+        Also return True if this node has no membership.
+        """
         if self._view is None:
             return True
         if len(self._remaining_members(now)) < len(self._view.members):
@@ -250,7 +272,7 @@ class Membership:
         return is_clique([self._myself(), *self._candidates(now, self._view.members)])
 
     def _remaining_members(self, now: Milliseconds) -> frozenset[Member]:
-        """Return the members that, according to their heartbeats, are still in the current view."""
+        """Return the members whose heartbeats show that they are still in the same membership as this node."""
         if self._view is None:
             return frozenset((self._me,))
         view = view_id(self._view)
@@ -270,10 +292,11 @@ class Membership:
         return heartbeat.installed < view.number and now < self._confirmed_by
 
     def _watch_bound(self, intact: bool, known_at: Milliseconds) -> list[MembershipEffect]:
-        """Start or cancel the deadline by which this node must leave a membership view that is no longer intact.
+        """Start the countdown after which this node must give up a membership whose nodes can no longer all reach each
+        other.
 
-        Peers rely on this deadline, so it runs from `known_at`, when the news of the failure arrived, even if that news
-        was processed later.
+        Cancel the countdown if `intact` is true. Peers rely on this deadline, so it is counted from `known_at`, when
+        the news of the failure arrived, rather than from when the news was processed.
         """
         if intact and self._bound_at is not None:
             self._bound_at = None
@@ -284,10 +307,11 @@ class Membership:
         return []
 
     def _desired_view(self, intact: bool, now: Milliseconds) -> tuple[Candidate, ...] | None:
-        """Return the members of the desired view in proposal order, or None if no change is due.
+        """Return the nodes that should form the next membership, or None if no change is due.
 
-        Another view is split only as a last resort and after a delay. When partitions merge, their members become
-        reachable one at a time, so a partly reachable view usually becomes fully reachable soon.
+        They are sorted in the order in which they take turns to propose it. Taking only some of another partition's
+        nodes is a last resort, used after a delay. When a network heals, nodes become reachable one at a time, so the
+        rest usually follow soon.
         """
         if self._view is None and (self._closed or not self._ready):
             return None
@@ -306,7 +330,9 @@ class Membership:
         return None
 
     def _may_find_more(self) -> bool:
-        """Return whether enough peers are reachable to form a first or larger view."""
+        """Return whether enough peers are reachable to form this node's first membership, or to enlarge the current
+        one.
+        """
         heard = self._detector.heard
         if self._view is not None:
             return len(heard) >= len(self._view.members)
@@ -315,7 +341,11 @@ class Membership:
         return any(heartbeat.view is not None for heartbeat in heard.values())
 
     def _may_form(self, clique: tuple[Candidate, ...]) -> bool:
-        """Return whether a first view may form: all expected nodes are present, a view exists, or initdead expired."""
+        """Return whether this newly started node may form its first membership with the nodes in `clique`.
+
+        It may if all expected nodes are present, if one of the nodes is already a cluster member, or if `initdead` has
+        expired.
+        """
         if self._initdead_passed or self._installed or any(one.view is not None for one in clique):
             return True
         names = {one.member.name for one in clique}
@@ -347,7 +377,10 @@ class Membership:
         ]
 
     def _propose_when_due(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Propose the desired view when it is this node's turn, unless that proposal is already pending."""
+        """Propose the nodes in `wish` as the new membership once it is this node's turn.
+
+        Do nothing if the same proposal is already being voted on.
+        """
         by_name = sorted(wish, key=lambda one: one.member)
         members = tuple(one.member for one in by_name)
         signature = members, tuple(0 if one.view is None else one.view.number for one in by_name)
@@ -407,10 +440,11 @@ class Membership:
         )
 
     def _rejection_reason(self, propose: Propose, now: Milliseconds) -> RefusalReason | None:
-        """Return the reason to reject a proposal, or None to vote for it.
+        """Return the reason to reject a proposed membership, or None to vote for it.
 
-        A current member may exclude a node that this node still considers alive, so that a failover does not wait for
-        the slowest failure detector. An outsider may take this node out of an intact view only to form a larger one.
+        A proposal from a current member is acceptable even if it drops a node that still seems alive here, so that
+        failover need not wait until every node has noticed the failure. A proposal from a non-member may replace a
+        healthy membership only with a larger one.
         """
         view = propose.view
         if not self._agreement.may_vote(view.number) or view.number <= self._installed:
@@ -428,12 +462,11 @@ class Membership:
         return "worse" if self._is_worse(propose, now) else None
 
     def _is_busy(self, view: View, now: Milliseconds) -> bool:
-        """Return whether the membership proposal that is being voted on takes precedence over the newly proposed
-        `view`.
+        """Return whether a new membership proposal, `view`, must give way to the one that is already being voted on.
 
-        The larger view wins, and then the lower name of the proposing node. All nodes use this order, so one proposer
-        succeeds. A new proposal never displaces another node's pending proposal if it omits any of that proposal's
-        members.
+        The proposal with more members wins. In a tie, the proposer whose name sorts first wins. All nodes use this
+        order, so one proposer succeeds. However, a new proposal never displaces another node's proposal if it omits any
+        of that proposal's members.
         """
         ballot = self._agreement.ballot
         if ballot is None or now >= ballot.until or ballot.view.coordinator == view.coordinator:
@@ -514,10 +547,12 @@ class Membership:
         return [*effects, *self._suspect_silent(failed.missing, now), *self._evaluate(now)]
 
     def _suspect_silent(self, missing: tuple[str, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Declare nodes lost that still send heartbeats but have failed to answer two membership proposals.
+        """Treat a node as lost if it has failed to answer two membership proposals, even though it still sends
+        heartbeats.
 
-        Such nodes block every membership change. One missed answer may be due to a slow disk. Members of an intact view
-        are exempt, because the proposal then only admits a new node, which can wait.
+        Such a node would block every membership change. One missed answer is tolerated, because it may be due to a slow
+        disk. Current members are exempt while they can all reach each other, because the proposal then only adds a node
+        and is not urgent.
         """
         if not missing:
             return []

@@ -21,14 +21,17 @@ VOTES_PER_RESEND = 16
 
 
 class Agreed(msgspec.Struct, frozen=True):
-    """All members voted for this view, this node among them."""
+    """Reports that a proposed membership is agreed: all its members, including this node, have voted for it."""
 
     view: View
     origins: tuple[int, ...]
 
 
 class RoundFailed(msgspec.Struct, frozen=True):
-    """This node's proposal failed, because the `missing` nodes did not reply or the node `by` rejected it."""
+    """Reports that this node's membership proposal failed.
+
+    `missing` lists the nodes that did not reply, and `by` names the node that rejected it, if one did.
+    """
 
     view: View
     missing: tuple[str, ...] = ()
@@ -41,7 +44,7 @@ AgreementEffect = SendDatagram | Persist | SetTimer | Agreed | RoundFailed
 
 @dataclass(slots=True)
 class Ballot:
-    """This node's latest vote, for its own or another node's proposal."""
+    """This node's latest vote on a proposed membership. The proposal may be its own or another node's."""
 
     view: View
     origins: tuple[int, ...]
@@ -54,7 +57,10 @@ class Ballot:
 
 
 class Agreement:
-    """Runs voting rounds, ensuring that this node votes for strictly increasing view numbers."""
+    """Runs the votes on proposed memberships.
+
+    Proposals are numbered, and this node votes only for a higher number than it has voted for before.
+    """
 
     def __init__(self, me: Member, promises: DurableStateTracker, voted: int, resend_ms: int, round_ms: int) -> None:
         self._me = me
@@ -71,30 +77,37 @@ class Agreement:
         """
 
     def voted_without(self, member: Member, since: Milliseconds) -> bool:
-        """Return whether a vote cast since the given time could install a view that excludes `member`."""
+        """Return whether this node has voted, since the time `since`, for a membership that excludes `member` and could
+        take effect.
+        """
         return any(member not in view.members and at >= since for view, at in self._open.values())
 
     @property
     def voted(self) -> int:
-        """The highest view number for which this node has durably voted."""
+        """The highest sequence number of any membership proposal for which this node's vote is saved on disk."""
         return self._voted
 
     @property
     def ballot(self) -> Ballot | None:
-        """This node's pending vote, if any."""
+        """This node's vote on a membership proposal that is still undecided, or None."""
         return self._ballot
 
     @property
     def own_ballot(self) -> Ballot | None:
-        """The pending vote if it is for this node's own proposal, otherwise None."""
+        """This node's vote on its own undecided membership proposal, or None if it has no such proposal."""
         return self._ballot if self._ballot is not None and self._ballot.view.coordinator == self._me.name else None
 
     def see_number(self, number: int) -> None:
-        """Record a view number that another node has used, so that the next proposal exceeds it."""
+        """Record a membership sequence number that another node has used, so that this node's next proposal gets a
+        higher one.
+        """
         self._highest_seen = max(self._highest_seen, number)
 
     def forget_ballot(self) -> list[AgreementEffect]:
-        """Abandon the pending vote, and withdraw the proposal if it was this node's own."""
+        """Abandon this node's vote on an undecided membership proposal.
+
+        If this node made the proposal, also withdraw it.
+        """
         ballot, self._ballot = self._ballot, None
         if ballot is None or ballot.view.coordinator != self._me.name or not ballot.cast:
             return []
@@ -103,7 +116,10 @@ class Agreement:
         return [SendDatagram(voters, Withdraw(self._me, view_id(ballot.view)))] if voters else []
 
     def withdrawn(self, view: ViewId) -> None:
-        """Stop waiting for a proposal that its coordinator withdrew. The view number remains used."""
+        """Stop waiting for the outcome of a membership proposal that its proposer has withdrawn.
+
+        The proposal's sequence number cannot be used again.
+        """
         self._open.pop(view, None)
         if self._ballot is not None and view_id(self._ballot.view) == view:
             self._ballot = None
@@ -113,13 +129,19 @@ class Agreement:
     def propose(
         self, members: tuple[Member, ...], origins: tuple[int, ...], now: Milliseconds
     ) -> list[AgreementEffect]:
-        """Propose a view with the given sorted members. It is sent once this node's own vote is on disk."""
+        """Propose a new membership consisting of `members`, which must be sorted.
+
+        The proposal is sent to them once this node's own vote is saved to disk.
+        """
         assert self._me in members, "a node must be a member of every membership view that it proposes"
         number = max(self._voted, self._highest_seen) + 1
         return self._cast(Ballot(View(number, self._me.name, members), origins, self._end_of_round(now)), now)
 
     def accepted(self, accept: Accept) -> list[AgreementEffect]:
-        """Count a vote for this node's proposal, and install the view if all members have voted."""
+        """Count a vote for this node's membership proposal.
+
+        Once all proposed members have voted, the membership takes effect.
+        """
         ballot = self.own_ballot
         if ballot is None or view_id(ballot.view) != accept.view or accept.sender not in ballot.view.members:
             return []
@@ -127,7 +149,7 @@ class Agreement:
         return self._conclude(ballot)
 
     def refused(self, refuse: Refuse) -> list[AgreementEffect]:
-        """End the round because a member rejected this node's proposal."""
+        """End the vote on this node's membership proposal, because a member has rejected it."""
         self.see_number(refuse.voted)
         ballot = self.own_ballot
         if ballot is None or view_id(ballot.view) != refuse.view or refuse.sender not in ballot.view.members:
@@ -147,31 +169,39 @@ class Agreement:
     # voting
 
     def vote(self, propose: Propose, now: Milliseconds) -> list[AgreementEffect]:
-        """Vote for another node's proposal. The vote is sent once it is on disk."""
+        """Vote for another node's membership proposal. The vote is saved to disk before it is sent."""
         return self._cast(Ballot(propose.view, propose.origins, self._end_of_round(now)), now)
 
     def has_voted_for(self, propose: Propose) -> bool:
-        """Return whether a proposal is a retransmission of the one that the pending vote is for."""
+        """Return whether a received membership proposal is a repeat of the undecided one that this node has already
+        voted for.
+        """
         ballot = self._ballot
         return ballot is not None and ballot.view == propose.view and ballot.origins == propose.origins
 
     def vote_again(self) -> list[AgreementEffect]:
-        """Resend the pending vote to its coordinator."""
+        """Resend this node's membership vote to the node that made the proposal."""
         ballot = self._ballot
         return [self._accept(ballot)] if ballot is not None and ballot.cast else []
 
     def may_vote(self, number: int) -> bool:
-        """Return whether the view number is higher than any that this node has voted for."""
+        """Return whether this node may vote for the membership proposal numbered `number`.
+
+        The number must be higher than any that it has voted for.
+        """
         return number > self._voted
 
     def refusal(self, propose: Propose, reason: RefusalReason) -> SendDatagram:
-        """Return the rejection of a proposal, including the number that the next proposal must exceed."""
+        """Return the reply that rejects a membership proposal.
+
+        It tells the proposer which sequence number its next proposal must exceed.
+        """
         return SendDatagram((propose.sender.name,), Refuse(self._me, view_id(propose.view), self._voted, reason))
 
     def installed_elsewhere(self, view: ViewId) -> list[AgreementEffect]:
-        """Install the membership view that this node voted for, once a peer reports having installed it.
+        """Put the membership that this node voted for into effect, because a peer reports that it is already using it.
 
-        The report proves that all members voted for the view.
+        That proves that all members voted for it.
         """
         ballot = self._ballot
         if ballot is None or not ballot.cast or view_id(ballot.view) != view:
@@ -183,8 +213,9 @@ class Agreement:
     # both
 
     def on_persisted(self, now: Milliseconds) -> list[AgreementEffect]:
-        """Cast the pending membership vote after a disk write, if the proposed view's number is now reserved
-        on disk.
+        """Cast a membership vote that was waiting for a write of the state file.
+
+        The vote is cast only if the file now marks the proposal's sequence number as used.
         """
         ballot = self._ballot
         if ballot is None or ballot.cast or not self._promises.covers(ballot.view.number):

@@ -11,7 +11,7 @@ from ipc.time_units import Milliseconds
 
 
 class Installed(msgspec.Struct, frozen=True):
-    """This node is in a new view."""
+    """Reports that a new cluster membership has taken effect on this node."""
 
     view: View
     left: tuple[str, ...]
@@ -25,10 +25,10 @@ class Installed(msgspec.Struct, frozen=True):
 def compare_views(
     me: Member, before: View | None, view: View, origins: tuple[int, ...], detector: Detector, now: Milliseconds
 ) -> Installed:
-    """Compare a new view with the previous one and return the departures.
+    """Compare a new membership with the previous one, and return which nodes left or were lost.
 
-    `origins` has the previous view number of each new member. A member that was in another view in between missed
-    events in this one, so it is reported as lost and joins again.
+    `origins` gives, for each node in the new membership, the number of the membership that it comes from. A node that
+    has meanwhile been in another partition has missed events here, so it is reported as lost and then rejoins.
     """
     origin = dict(zip(view.members, origins, strict=True))
     left: list[Member] = []
@@ -49,9 +49,11 @@ def compare_views(
 
 
 def _failed_paths(me: Member, view: View, gone: list[Member], detector: Detector, now: Milliseconds) -> Iterator[Deaf]:
-    """Yield the failed (receiver, sender) paths between the members and excluded nodes that are still alive.
+    """Yield the (receiver, sender) pairs for which heartbeats are not arriving, between the members and nodes that were
+    dropped although still alive.
 
-    Nodes with late heartbeats are skipped, because a dead node still counts as alive until its local timer fires.
+    Dropped nodes whose heartbeats are overdue are skipped, because they may really be dead and simply not have timed
+    out here yet.
     """
     hears = {each.sender: each.hears for each in detector.heard.values()} | {me: detector.hears}
     for other in gone:
@@ -64,7 +66,7 @@ def _failed_paths(me: Member, view: View, gone: list[Member], detector: Detector
 
 
 def note_installed(installed: Installed) -> Note:
-    """Return the log record for a newly installed view."""
+    """Return the log message that announces a new cluster membership."""
     view = installed.view
     fields: dict[str, str | int | bool] = {
         "view": view.number,

@@ -17,7 +17,7 @@ OLDEST, NEWEST = 1, 1
 
 
 def is_understood(heartbeat: Heartbeat) -> bool:
-    """Whether this node and the sender have a version in common."""
+    """Whether this node and the heartbeat's sender support a common protocol version."""
     return heartbeat.oldest <= NEWEST and heartbeat.newest >= OLDEST
 
 
@@ -40,10 +40,10 @@ class IncompatiblePeers:
 
 
 def why_to_leave(heartbeat: Heartbeat, *, in_view: bool) -> str:
-    """Return the reason why this node must exit after seeing an incompatible peer, or an empty string.
+    """Return why this node must exit after seeing a peer with an incompatible protocol version, or "" if it may stay.
 
-    Incompatible nodes would form two clusters that consider each other lost. A starting node therefore exits if the
-    peer is already in a view. If both are starting, the older version exits.
+    Such nodes would form two separate clusters (split brain). A starting node therefore exits if the peer is already a
+    cluster member. If both are starting, the node with the older version exits.
     """
     if in_view or (heartbeat.view is None and heartbeat.newest < OLDEST):
         return ""

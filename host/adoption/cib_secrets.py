@@ -28,12 +28,19 @@ Values = Mapping[str, bytes]
 
 
 def read_pacemaker_secrets() -> Values:
-    """Read Pacemaker's secrets on this node in the same way as its executor. Raises Failure."""
+    """Read the secret resource parameters that Pacemaker stores on this node, exactly as pacemaker-execd would read
+    them.
+
+    Raises Failure.
+    """
     return {name: _as_pacemaker_reads(content) for name, content in _read(PACEMAKER_SECRETS, _SIGN).items()}
 
 
 def read_own_secrets(directories: NodeDirectories) -> Values:
-    """Read Pacekeeper's secrets on this node in the same way as its executor. Raises Failure."""
+    """Read the secret resource parameters that Pacekeeper stores on this node, exactly as lrmd would read them.
+
+    Raises Failure.
+    """
     return {name: content.removesuffix(b"\n") for name, content in _read(directories.state / _OURS, ".new").items()}
 
 
@@ -56,7 +63,9 @@ def missing(document: Document, values: Values) -> Iterator[str]:
 
 
 def rollback_objections(values: Values) -> Iterator[Finding]:
-    """Yield an objection for each secret that Pacemaker would truncate or alter."""
+    """Yield a problem that blocks the rollback to Pacemaker for each secret parameter whose value Pacemaker would
+    truncate or alter.
+    """
     for name, value in values.items():
         if len(value) > _BYTES_MAX or _as_pacemaker_reads(value) != value:
             yield Finding(

@@ -44,7 +44,11 @@ _BOTH, _LOCK = "engine-change.json", "engine-change.lock"
 
 
 class RingFiles(msgspec.Struct, frozen=True):
-    """The corosync.conf and key for all nodes. Both are empty when switching to the native stack."""
+    """The contents of corosync.conf and the Corosync key file to install on all nodes when the cluster stack is
+    changed.
+
+    Both are empty when switching to the native stack.
+    """
 
     conf: bytes = b""
     key: bytes = b""
@@ -57,7 +61,10 @@ class _PreparedFiles(msgspec.Struct, frozen=True):
 
 
 def check_can_switch(engine: Engine, directories: NodeDirectories) -> list[str]:
-    """Check that this node can switch to a stack, and return its addresses for Corosync's links. Raises Failure."""
+    """Check that this node can switch to the cluster stack `engine` (native or Corosync).
+
+    Return the node's addresses to use for Corosync links. Raises Failure.
+    """
     config = configuration(directories)
     _ha_cf_for(engine, directories)
     if engine == "heartbeat":
@@ -82,7 +89,10 @@ def check_can_switch(engine: Engine, directories: NodeDirectories) -> list[str]:
 
 
 def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> None:
-    """Save the configuration for the current and the new stack, without activating it. Raises Failure and OSError."""
+    """Prepare this node to switch cluster stack, by saving configuration files for both the current stack and `engine`.
+
+    Nothing takes effect yet. Raises Failure or OSError.
+    """
     present = configuration(directories).engine
     texts = {present: (directories.config / HA_CF).read_bytes(), engine: _ha_cf_for(engine, directories)}
     if present == "corosync":
@@ -92,7 +102,11 @@ def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> No
 
 
 def switch(engine: Engine, directories: NodeDirectories) -> None:
-    """Restart this node on a stack for which `prepare` saved the configuration. Raises Failure and OSError."""
+    """Restart this node's cluster services on the cluster stack `engine`, using the configuration files that `prepare`
+    saved.
+
+    Raises Failure or OSError.
+    """
     both = _prepared(directories)
     with (directories.state / _LOCK).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -110,9 +124,9 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
 
 
 def _wait_for_dc(directories: NodeDirectories) -> None:
-    """Wait until the node has a DC, or return at once if the node is not running.
+    """Wait until this node has a DC before its cluster services are stopped to switch stack.
 
-    Without a DC, stopping the cluster software would also stop the node's resources.
+    Resources can be left running during the stop only if there is a DC. Return at once if the services are not running.
     """
     until = time.monotonic() + configuration(directories).initdead / 1000 + _ELECTS_S_MAX
     while True:
@@ -132,7 +146,9 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
 
 
 def refuse_unprepared(directories: NodeDirectories) -> None:
-    """Raise Failure unless `prepare` has been run on this node."""
+    """Raise Failure unless the configuration files for a change of cluster stack have been saved on this node by
+    `prepare`.
+    """
     _prepared(directories)
 
 

@@ -100,7 +100,11 @@ def our_ha_cf(
 
 
 def deadtime_s(corosync: Corosync) -> int:
-    """Return the default deadtime, or Corosync's token timeout if that is longer, since the network may need it."""
+    """Return the deadtime, in seconds, for a cluster that is converted from Corosync.
+
+    Use the default deadtime or Corosync's token timeout, whichever is longer, because a long token timeout suggests
+    that the network needs it.
+    """
     return max(DEADTIME_S, -(-corosync.token_ms // 1000))
 
 

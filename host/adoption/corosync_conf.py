@@ -22,7 +22,7 @@ _ADDRESS = re.compile(r"ip\(([^)]+)\)")
 
 
 class CorosyncNode(Struct, frozen=True):
-    """An entry of the node list."""
+    """A node in the nodelist section of corosync.conf."""
 
     id: str
     name: str

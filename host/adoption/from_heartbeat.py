@@ -146,7 +146,10 @@ def _runs_pacekeeper(places: Iterable[tuple[str, int]]) -> bool:
 
 
 def _accepts_connection(address: str, port: int) -> bool:
-    """Return whether an endpoint accepts a TCP connection, which classic Heartbeat never does."""
+    """Return whether a TCP connection to the address and port succeeds.
+
+    This distinguishes Pacekeeper from classic Heartbeat, which never listens on TCP.
+    """
     with suppress(OSError), socket.create_connection((address, port), timeout=_CONNECT_S):
         return True
     return False
@@ -244,7 +247,9 @@ def is_adopted(directories: NodeDirectories) -> bool:
 
 
 def will_fence(directories: NodeDirectories) -> bool:
-    """Return whether the original ha.cf, which a rollback restores, makes Heartbeat fence unreachable nodes."""
+    """Return whether classic Heartbeat would fence unreachable nodes after a rollback, according to the saved original
+    ha.cf.
+    """
     found = parse_ha_cf(_read_rollback_state(directories).files[HA_CF], directories.config / HA_CF, os.uname().nodename)
     return found.config is not None and bool(found.config.stonith)
 

@@ -83,7 +83,7 @@ class PacemakerCluster(msgspec.Struct, frozen=True):
 
     @property
     def first(self) -> str:
-        """The name of the first node that migrated, or an empty string if none has."""
+        """The name of the first node that was migrated from Pacemaker to Pacekeeper, or "" if none has been."""
         return options_of(self.document).get(FIRST_NODE_OPTION, "")
 
     @property
@@ -156,8 +156,8 @@ def _absent(theirs: PacemakerCluster, document: Document) -> set[str]:
 def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: ProgressCallback) -> Document:
     """Replace Pacemaker with Pacekeeper on this node.
 
-    Return Pacemaker's last CIB, from which the caller must transfer the tickets. On error, restart Pacemaker and raise
-    Failure.
+    Return Pacemaker's last CIB, from which the caller must copy the states of any geo-cluster tickets. On error,
+    restart Pacemaker and raise Failure.
     """
     here, entrance = os.uname().nodename, JoinFiles(directories)
     entrance.roll_back()  # Clean up after an interrupted attempt.
@@ -233,7 +233,11 @@ def rollback_objections(ours: Document, status: Status, directories: NodeDirecto
 
 
 def _pacemaker_nodes(ours: Document) -> set[str]:
-    """Return the names of the other nodes in the shared Corosync ring that Pacemaker manages. Raises Failure."""
+    """Return the other nodes that Pacemaker manages during a migration in which Pacemaker and Pacekeeper share one
+    Corosync ring.
+
+    Raises Failure.
+    """
     groups = cpg_groups.query_groups()
     others = [node for node in nodes(ours) if node.id not in cpg_groups.with_ours(groups)]
     running = cpg_groups.with_pacemaker(groups)
@@ -253,9 +257,10 @@ def read_rollback_state(directories: NodeDirectories) -> RollbackState:
 def roll_back(
     ours: Document, directories: NodeDirectories, tell: ProgressCallback, *, keeps_corosync: bool = False
 ) -> list[str]:
-    """Return this node to Pacemaker, with the current configuration, secrets and tickets. Raises Failure.
+    """Switch this node back to Pacemaker, carrying over the current configuration, secrets and tickets.
 
-    Return the nodes that may still run Pacekeeper. While there are any, all nodes stay in maintenance in Pacemaker.
+    Return the names of the nodes that may still run Pacekeeper. As long as any do, Pacemaker keeps every node in
+    maintenance. Raises Failure.
     """
     enabled = read_rollback_state(directories).enabled
     here = os.uname().nodename
@@ -287,7 +292,11 @@ def _stop(*, keeps_corosync: bool) -> None:
 
 
 def _retire_own_files(directories: NodeDirectories) -> None:
-    """Rename ha.cf and delete the remote access files. Corosync's files remain, because Pacemaker needs them."""
+    """Deactivate Pacekeeper's configuration after a rollback to Pacemaker: rename ha.cf and delete the remote access
+    files.
+
+    Corosync's files remain, because Pacemaker needs them.
+    """
     (directories.config / HA_CF).rename(directories.config / f"{HA_CF}{REMOVED}")
     shutil.rmtree(directories.config / remote_node_certificates.DIRECTORY, ignore_errors=True)
 
@@ -312,10 +321,10 @@ def _restore_pacemaker(
 
 
 def configuration_for_pacemaker(ours: Document, theirs: Document, *, is_marked: bool = False) -> Document:
-    """Convert the current configuration for Pacemaker.
+    """Convert Pacekeeper's configuration for a rollback to Pacemaker.
 
-    Enable maintenance mode, keep Pacemaker's own options and remove Pacekeeper's. If `is_marked`, some nodes still run
-    Pacekeeper, so also put every node in maintenance.
+    Enable maintenance mode, keep Pacemaker's own cluster options and remove Pacekeeper's. Set `is_marked` while other
+    nodes still run Pacekeeper; each node is then also put in maintenance individually.
     """
     document, own = ours.copy(), options_of(theirs)
     requests = [without_option(name) for name in (*PACEMAKER_OPTIONS, LAST_NODE_ID) if name in options_of(ours)]

@@ -32,9 +32,10 @@ def runs() -> bool:
 
 
 def held() -> str:
-    """Return which haresources groups Heartbeat holds on this node, as printed by `cl_status rscstatus`.
+    """Return the output of `cl_status rscstatus`, which says which haresources groups classic Heartbeat holds on this
+    node, such as `local` or `all`.
 
-    The result is a category such as `local` or `all`, which may contain no groups. Raises Failure.
+    Such an answer does not prove that anything runs here, because the category may contain no groups. Raises Failure.
     """
     return run_program([_STATUS, "rscstatus"]).strip()
 
@@ -50,10 +51,10 @@ def starts_at_boot() -> bool:
 
 
 def end(runs_services: bool) -> None:
-    """Terminate and disable Heartbeat without stopping its services. Raises Failure.
+    """Terminate and disable classic Heartbeat, leaving its resources running.
 
-    A normal stop would stop the services. If this node runs any, Heartbeat's main process is therefore killed, and its
-    children then exit. No other Heartbeat node remains at that point to take the services over.
+    If this node runs any, kill Heartbeat's main process, because a normal shutdown would stop them. Killing it causes
+    no failover, because by this stage of the migration no other node runs Heartbeat. Raises Failure.
     """
     run_program(["systemctl", "disable", UNIT])
     if runs_services:
@@ -75,7 +76,10 @@ def start(at_boot: bool) -> None:
 
 
 def wait_until_it_holds(wanted: str) -> None:
-    """Wait until a restarted Heartbeat has acquired the running services. Raises Failure on timeout."""
+    """Wait until classic Heartbeat, after being restarted, has taken control of the resources that were left running.
+
+    Raises Failure on timeout.
+    """
     until = time.monotonic() + _SETTLES_S_MAX
     while (now := _output_of(_STATUS, "rscstatus")) != wanted:
         if time.monotonic() > until:
@@ -92,9 +96,9 @@ def _output_of(*command: str) -> str:
 
 
 def _processes() -> list[int]:
-    """Return the PIDs of classic Heartbeat.
+    """Return the PIDs of classic Heartbeat's processes, found by process name.
 
-    Pacekeeper's processes do not match, because they are named after Python.
+    Pacekeeper's own heartbeat daemon is not included, because it runs under the Python interpreter's name.
     """
     root, found = os.stat("/proc/self/root"), []
     for entry in Path("/proc").iterdir():

@@ -14,9 +14,10 @@ from host.adoption.config_conversion import transferable_attributes
 
 
 def marking(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
-    """Return the CIB requests that mark the members in `going` as about to switch to other cluster software.
+    """Return the CIB requests that mark the nodes in `going` as about to change their cluster software.
 
-    `engine` names their new cluster stack. If it is empty, they switch to another cluster manager.
+    For a switch between the native stack and Corosync, `engine` names the new stack. For a switch to another cluster
+    manager, such as Pacemaker, `engine` is empty.
     """
     incarnations = {
         member.name: {LIFE: str(member.generation)} | ({ENGINE: engine} if engine else {}) for member in going

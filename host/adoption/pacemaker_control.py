@@ -71,14 +71,18 @@ def wait_until_idle() -> None:
 
 
 def mark(document: Document) -> None:
-    """Put every node in maintenance, so that Pacemaker starts nothing even if maintenance mode ends. Raises Failure."""
+    """Set the maintenance attribute on every node in Pacemaker.
+
+    Pacemaker then starts nothing during the migration, even if someone turns off the cluster-wide maintenance-mode.
+    Raises Failure.
+    """
     _tool(
         "cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_maintenance.marking(document).decode()
     )
 
 
 def unmark() -> None:
-    """Remove the node maintenance attributes that `mark` set. Raises Failure."""
+    """Remove the per-node maintenance attributes that were set in Pacemaker for the migration. Raises Failure."""
     if pacemaker_maintenance.are_in(read_cib()):
         _tool("cibadmin", "--delete-all", "--force", "--xpath", pacemaker_maintenance.ALL)
 
@@ -108,9 +112,9 @@ def enabled() -> tuple[str, ...]:
 
 
 def stop(*, keeps_corosync: bool = False) -> None:
-    """Disable Pacemaker and Corosync, stop Pacemaker, and stop Corosync unless `keeps_corosync`.
+    """Stop Pacemaker and, unless `keeps_corosync` is set, Corosync.
 
-    In maintenance mode, the services keep running. Raises Failure.
+    Disable both at boot. Resources keep running if the cluster is in maintenance mode. Raises Failure.
     """
     run_program(["systemctl", "disable", *UNITS])
     for unit in UNITS[:1] if keeps_corosync else UNITS:

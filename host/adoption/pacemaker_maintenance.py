@@ -16,7 +16,7 @@ ALL = f"/cib/configuration/nodes/node/instance_attributes[starts-with(@id,'{_SET
 
 
 def marking(document: Document) -> bytes:
-    """Return a `nodes` fragment that puts every node in maintenance."""
+    """Return XML for the CIB's `nodes` section that puts every node in maintenance."""
     section = new_element("nodes")
     for node in document.root.iterfind("configuration/nodes/node"):
         _mark(add_element(section, "node", {"id": node.get("id", "")}))

@@ -74,9 +74,10 @@ def objections(
 
 
 def _nodes_without_address(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
-    """Yield an objection to the migration for nodes whose address is unknown.
+    """Yield a problem that blocks the migration for each node whose address is unknown.
 
-    The ha.cf files generated on different nodes would disagree on which nodes count towards quorum.
+    Without all addresses, the nodes could generate ha.cf files with different node lists, and would then disagree about
+    quorum.
     """
     if corosync.has_nodelist and all(node.id for node in corosync.nodes):
         return
@@ -114,7 +115,10 @@ def _shared_ring_objections(corosync: Corosync, configuration: Element, sbd: Sbd
 
 
 def offline_node_objections(absent: Collection[str], manager: str) -> Iterator[Finding]:
-    """Report offline nodes, which make it unsafe to begin a migration on a shared Corosync ring."""
+    """Yield problems that block the migration if any nodes are offline.
+
+    When Pacemaker and Pacekeeper are to share one Corosync ring, it is safe to begin only with all nodes online.
+    """
     if absent:
         yield Finding(
             f"{manager} is not running on {', '.join(sorted(absent))}. If {manager} started there later, "

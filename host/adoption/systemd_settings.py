@@ -46,7 +46,10 @@ _KEEP = "PACEKEEPER_KEEP"
 
 
 class UnitSettings(Struct, frozen=True):
-    """The settings to add to `heartbeat.service`. `left` has a warning for each setting that is not transferred."""
+    """The systemd settings to copy from the previous cluster software to `heartbeat.service`.
+
+    The field `left` holds a warning for each setting that cannot be copied.
+    """
 
     unit: tuple[str, ...] = ()
     service: tuple[str, ...] = ()
@@ -58,7 +61,11 @@ class UnitSettings(Struct, frozen=True):
 
 
 def read_pacemaker_settings(cib: Document) -> UnitSettings:
-    """Collect the settings for Corosync and Pacemaker from drop-ins, other units and environment files."""
+    """Collect the local systemd customisations of Corosync and Pacemaker, so that they can be copied to Pacekeeper's
+    unit.
+
+    They are read from drop-ins, other units and environment files.
+    """
     starters, resources = UnitDependencies(units()), _units_of(cib)
     unit: list[str] = []
     service: list[str] = []
@@ -95,9 +102,9 @@ def read_pacemaker_settings(cib: Document) -> UnitSettings:
 
 
 def read_heartbeat_settings(cib: Document) -> UnitSettings:
-    """Collect the dependencies of classic Heartbeat's unit.
+    """Collect the dependencies of classic Heartbeat's systemd unit, so that they can be copied to Pacekeeper's unit.
 
-    Its drop-ins still apply, since the unit name is the same.
+    Drop-ins need no copying, because both units are called `heartbeat.service`.
     """
     own = units().file(drop_in.BEFORE)
     names = [word for key, value in settings_in(own) if key == "After" for word in value.split()] if own else []
@@ -127,11 +134,11 @@ def remove_drop_in() -> None:
 
 
 def release_resource_units(to_pacemaker: Document | None = None) -> None:
-    """Remove Pacekeeper's drop-ins from the systemd units of resources. Raises Failure.
+    """Remove the drop-ins that order resources' systemd units relative to Pacekeeper.
 
-    Units that are systemd resources in the CIB `to_pacemaker` are ordered before Pacemaker instead. Other units must
-    lose the ordering, or they could not be stopped during the shutdown of a cluster manager that does not know them as
-    units.
+    For a rollback to Pacemaker, pass its CIB as `to_pacemaker`. Units that are systemd resources in that CIB are then
+    ordered before Pacemaker instead. All other units lose the ordering, because it would keep the new cluster manager
+    from stopping them during its own shutdown. Raises Failure.
     """
     theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
     try:
@@ -162,15 +169,17 @@ def _variables(line: str) -> list[str]:
 def _is_transferable(key: str, value: str) -> bool:
     """Return whether a systemd setting of the previous cluster software can be copied to Pacekeeper's unit.
 
-    An ExecStartPre that queries the old cluster cannot, because it would block the start.
+    The only setting that is not copied is an ExecStartPre command that uses the old cluster software, because it would
+    keep Pacekeeper from starting.
     """
     return key != "ExecStartPre" or not (_OF_MANAGERS.search(value) or re.search(r"\b(pcs|crm\w*)\b", value))
 
 
 def _dependencies(key: str, names: Iterable[str], resources: Sequence[str]) -> list[str]:
-    """Return dependency lines, omitting cluster managers and the units that the cluster runs.
+    """Return systemd dependency lines of type `key` for the units in `names`.
 
-    A dependency on a cluster resource would deadlock the node's shutdown.
+    Omit the units of cluster managers and of cluster resources. A dependency on a cluster resource would deadlock the
+    node's shutdown.
     """
     wanted = [name for name in names if name not in resources and not _OF_MANAGERS.match(name)]
     return [f"{key}={name}" for name in wanted if not drop_in.is_there(name)]

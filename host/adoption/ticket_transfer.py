@@ -21,28 +21,37 @@ HANDED = "handed-over"
 
 
 def marks(left: Document) -> dict[str, str]:
-    """Return a digest of each ticket's state in the old cluster manager's CIB, keyed by ticket ID.
+    """Return a digest of each geo-cluster ticket's state in the old cluster manager's CIB, keyed by ticket ID.
 
-    A migrating node records the digests, so that the next node transfers only tickets that have changed since.
+    Each node records these digests when it migrates. The next node to migrate then copies only the tickets that have
+    changed in the meantime.
     """
     return {ticket.id: _digest(ticket) for ticket in _with_state(left)}
 
 
 def former_marks(left: Document) -> dict[str, str]:
-    """Return the digest of each ticket's state that was recorded before this node began to migrate.
+    """Return the digests that record which geo-cluster ticket states had already been copied before this node began to
+    migrate.
 
-    These digests are restored if the migration fails.
+    They are written back if the migration fails.
     """
     return {ticket.id: ticket.attributes.get(HANDED, "") for ticket in _with_state(left)}
 
 
 def status_with_marks(wanted: Mapping[str, str]) -> bytes:
-    """Return a status fragment that records the given ticket digests."""
+    """Return XML for the CIB status section that stores the given digest with each geo-cluster ticket.
+
+    A digest records which state of the ticket has already been copied to the new cluster manager.
+    """
     return _status({name: {HANDED: mark} for name, mark in wanted.items()})
 
 
 def changes_to_transfer(left: Document, reached: Document) -> bytes:
-    """Return a status fragment with the tickets to copy from the old CIB `left` to the new CIB `reached`, if any."""
+    """Return CIB status XML with the geo-cluster ticket states that a migration must still copy.
+
+    `left` is the old cluster manager's CIB, and `reached` is the new one's. The result is empty if no ticket is new or
+    changed.
+    """
     there = {ticket.id: ticket for ticket in _with_state(reached)}
     news = {
         # A merge cannot remove attributes, so set absent flags to false explicitly.

@@ -49,7 +49,7 @@ def read(data: bytes, source: object = CONF) -> Ring:
 
 
 def with_moved(data: bytes, moved: Mapping[str, str]) -> bytes:
-    """Return a valid corosync.conf with its node addresses replaced according to `moved`. Raises Failure."""
+    """Return corosync.conf with its node addresses replaced. `moved` maps old addresses to new ones. Raises Failure."""
     text = decoded(data)
     root = parse(text)
     sections = dict(zip((node.name for node in node_list.listed(root)), root.below("nodelist.node"), strict=True))
@@ -61,7 +61,10 @@ def with_moved(data: bytes, moved: Mapping[str, str]) -> bytes:
 
 
 def about_addresses(ring: Ring, here: Machine) -> Iterator[Finding]:
-    """Report the node's configured addresses that this machine lacks. Corosync identifies the local node by them."""
+    """Report each address that corosync.conf gives for this node but that is not configured on this machine.
+
+    Corosync needs those addresses to recognise which node it is running on.
+    """
     own = {parsed(each.address) for each in here.interfaces}
     for address in ring.addresses.get(here.name, ()):
         if parsed(address) not in (None, *own):

@@ -158,7 +158,10 @@ def _below(directory: Path) -> list[Path]:
 
 
 def _is_file(path: Path) -> bool:
-    """Return whether a path is a file to save. Symbolic links that alias or mask systemd units are excluded."""
+    """Return whether a path is a file that belongs in a backup.
+
+    Symbolic links that alias or mask systemd units do not.
+    """
     return path.is_file() and not (path.is_symlink() and path.parent.match("systemd/system"))
 
 
@@ -192,7 +195,10 @@ def _packages(paths: list[Path]) -> dict[Path, str]:
 
 
 def _output_lines(command: list[str]) -> list[str]:
-    """Return the output lines of a package query. Ignore its exit status, which is non-zero for any unowned file."""
+    """Run a dpkg or rpm query for the packages that own some files, and return its output lines.
+
+    The exit status is ignored, because it is non-zero if any file belongs to no package.
+    """
     try:
         done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_ASK_S, check=False)
     except subprocess.TimeoutExpired:
@@ -205,8 +211,8 @@ def _output_lines(command: list[str]) -> list[str]:
 def _interfaces(directories: NodeDirectories, node: str) -> tuple[Interface, ...]:
     """Return the local interface addresses to record in a backup.
 
-    These are the IPv6 addresses that cluster links use, and the IPv4 addresses of all interfaces except those whose
-    cluster links are all IPv6.
+    IPv6 addresses are included only if a cluster link uses them. IPv4 addresses are included for every interface,
+    unless the interface carries cluster links and all of them use IPv6.
     """
     config = read_ha_cf(directories.config / HA_CF, node).config
     links = () if config is None else config.links

@@ -34,7 +34,11 @@ _NOT_LASTING = ("run", "var", "tmp", "dev", "proc", "sys")
 
 
 def programs(document: Document) -> list[PurePosixPath]:
-    """Return the possible paths of agents, units, alert scripts and fencing credentials. Some may not exist."""
+    """Return the paths at which a backup should look for the agents, systemd units, alert scripts and fencing
+    credentials that the CIB uses.
+
+    Some of the paths may not exist.
+    """
     found = [path for resource in resources(document) for path in _resource_files(resource)]
     found += [
         *_alerts(document),
@@ -48,16 +52,19 @@ def programs(document: Document) -> list[PurePosixPath]:
 
 
 def files_with_references(document: Document) -> list[PurePosixPath]:
-    """Return the IPVS configurations and notify wrappers, which may refer to further scripts and certificates."""
+    """Return the files that a backup must scan for the paths of further scripts and certificates.
+
+    These are the IPVS configuration files and the alert scripts that wrap keepalived notify scripts.
+    """
     found = [PurePosixPath(path) for path in _values(document, "ipvs", "config")]
     return _plain([*found, *(path for path in _alerts(document) if path.parent == _KEEPALIVED)])
 
 
 def referenced_paths(texts: Iterable[str]) -> list[PurePosixPath]:
-    """Return the absolute paths that the texts mention, except those in directories for runtime data. keepalived.conf
-    is always excluded.
+    """Return the absolute paths mentioned in `texts`, so that a backup can include those files.
 
-    If it were restored, the system's keepalived would claim the virtual IPs at the next boot.
+    Paths in runtime directories are skipped. So is keepalived.conf, because restoring it would make the system's
+    keepalived claim the virtual IPs at the next boot.
     """
     lines = (line for text in texts for line in text.splitlines() if not re.match(r"(@\S+)?\s*(#|path\s)", line))
     paths = _plain([PurePosixPath(path) for line in lines for path in _PATH.findall(line)])

@@ -102,8 +102,9 @@ def _document(cib: bytes, source: str) -> Document:
 
 
 def _in_maintenance(document: Document) -> bytes:
-    """Return the CIB with maintenance mode enabled unconditionally. admin_epoch is incremented, so that this CIB takes
-    precedence when nodes start together.
+    """Return a CIB from a backup with maintenance mode enabled.
+
+    Its admin_epoch is also incremented, so that it wins over the other nodes' CIBs when the nodes start together.
     """
     requests = [Request("delete", xpath=_MAINTENANCE, multiple=True)] if document.root.xpath(_MAINTENANCE) else []
     apply_requests(document, [*requests, set_property("maintenance-mode", "true")])
@@ -178,7 +179,10 @@ def _device(saved: Interface, address: str, here: Machine) -> str:
 
 
 def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Finding]:
-    """Report each link on which this machine lacks an address that the other nodes would send to."""
+    """Report each cluster link on which this machine has none of the addresses listed in the restored ha.cf.
+
+    The other nodes could not reach it over that link.
+    """
     for device in dict.fromkeys(link.device for link in config.links):
         lines = [link for link in config.links if link.device == device]
         for ipv6 in sorted({_link_is_ipv6(link) for link in lines}, key=str):

@@ -23,9 +23,9 @@ from manage.common.atomic_files import write_atomically
 
 
 def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
-    """Report files that packages provided on the backed-up node and that are missing on this machine.
+    """Report the files that came from packages on the backed-up node but are not installed on this machine.
 
-    A service whose agent is missing would be stopped or never started.
+    If such a file is a resource agent, its resources cannot run here.
     """
     for name, package in origin.packaged.items():
         if not (root / name.lstrip("/")).exists():
@@ -40,9 +40,10 @@ def restore(
     root: Path = Path("/"),
     engine: Engine = "heartbeat",
 ) -> None:
-    """Install the files and start the node. On error, undo all changes and raise Failure or OSError.
+    """Install the files from a backup and start the node.
 
-    On success, the caller must commit the changes through `JoinFiles`.
+    On error, undo all changes and raise Failure or OSError. On success, the caller must commit the `JoinFiles`
+    transaction to make the file changes permanent.
     """
     entrance = JoinFiles(directories)
     tops = {"config": directories.config, "state": directories.state, "machine": root}
@@ -75,9 +76,10 @@ def restore(
 
 
 def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
-    """Restore one file that is not part of the `JoinFiles` transaction, and register its rollback in `undo`.
+    """Restore one supporting file from a backup, and add a step to `undo` that reverts this.
 
-    If a different file was at `path`, return the path to which it was moved.
+    If a different file already exists at `path`, move it aside and return its new path. The cluster's own files are not
+    restored here, but through `JoinFiles`.
     """
     if path.is_file() and path.read_bytes() == file.content:
         return None

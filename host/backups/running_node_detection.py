@@ -48,9 +48,9 @@ def listen_for_heartbeats(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbe
 
 
 def running_corosync_nodes(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
-    """Return the peers that are running, as the keys of a dictionary.
+    """Return the peers in `others` that are running, each mapped to whether it is assumed to have quorum.
 
-    All values are the same: True if more than half of the peers in `others` are running.
+    Quorum is assumed if more than half of `others` are running.
     """
     running = [name for name, addresses in others.items() if reachable_addresses(config, addresses)]
     return dict.fromkeys(running, 2 * len(running) > len(others))
@@ -59,7 +59,7 @@ def running_corosync_nodes(config: HaConfig, others: Mapping[str, Iterable[str]]
 def reachable_addresses(config: HaConfig, addresses: Iterable[str]) -> list[str]:
     """Return the addresses that accept connections on the cluster's TCP port.
 
-    This also finds nodes that send no heartbeats to this machine's address.
+    Unlike listening for heartbeats, this detects a running node even if it sends nothing to this machine.
     """
     ports = {config.streamport or link.port for link in config.links} or {config.streamport or config.udpport}
     return [address for address in addresses if any(_connects(address, port) for port in ports)]

@@ -42,7 +42,7 @@ def refuse(risks: Sequence[Risk], *, can_force: bool) -> None:
 
 
 def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
-    """Return each member's Corosync state from the response to a dry run."""
+    """Extract each member's Corosync state from the members' replies to a dry run of a configuration reload."""
     told = {each.node: each.taken.now for each in answer.members}
     return {node: now.ring for node, now in told.items() if now is not None and now.ring is not None}
 
@@ -56,7 +56,8 @@ class Rollout:
     def __init__(self, client: Client, *, force: bool = False) -> None:
         """Prepare a corosync.conf change by reading the local file and querying each member's Corosync state.
 
-        With `force`, the change may set a short token timeout or cause the loss of watchdog fencing.
+        `force` permits two changes that are otherwise rejected: a very short token timeout, and settings that would
+        disable watchdog fencing.
         """
         self._client, self._force = client, force
         self._seen = self._request(None, trial=True)
@@ -77,11 +78,14 @@ class Rollout:
 
     @property
     def with_fixed_watchdog(self) -> list[str]:
-        """The members whose version cannot change the watchdog timeout at run time."""
+        """The members whose Pacekeeper release is too old to change the watchdog timeout while running."""
         return [each.node for each in self._seen.members if each.taken.now is None or each.taken.now.watchdog is None]
 
     def risks(self, root: Section, leaving: str = "") -> list[Risk]:
-        """Return the risks of loading a file into the running cluster, after the node `leaving` has stopped."""
+        """Return the risks of loading the parsed corosync.conf `root` into the running cluster.
+
+        If `leaving` names a node, assume that it has stopped by then.
+        """
         try:
             node_ids, document = self._client.state().node_ids, Document.from_bytes(self._client.query())
         except ClientError as error:
@@ -167,10 +171,10 @@ class Rollout:
     def rotate_key(self) -> None:
         """Give all members a new Corosync key, and enable encryption if the transport supports it.
 
-        Each node uses the new key as soon as it has loaded it, and drops the old key one token rotation later. A node
-        that loads the key slightly late misses a message, and cannot switch until that message is retransmitted. By
-        default it would request the retransmission after five rotations, when no peer could decrypt the request any
-        more. miss_count_const is therefore set to 1 during the change.
+        During the change, miss_count_const is set to 1, so that missed messages are requested again at once. A node
+        that loads the new key slightly late misses a message, and needs that message before it can switch keys. Its
+        peers accept the old key for only one more token rotation. With the default wait of five rotations, they could
+        no longer decrypt its request.
         """
         if self.root.all("totem.key"):
             text = "cannot rotate a key that is stored in corosync.conf"
@@ -194,7 +198,10 @@ class Rollout:
         self._reload()
 
     def refuse_other_encryption(self) -> None:
-        """Refuse a reload that would switch members to different keys or another cipher. See `rotate_key`."""
+        """Raise Failure if reloading corosync.conf would give the members different keys or change the cipher.
+
+        Use `rotate_key` to change the key safely.
+        """
         if len({ring.key for ring in self.rings.values() if ring.is_encrypted}) > 1:
             text = "Corosync's key file differs between the members, so a reload would split the cluster"
             raise Failure(exit_codes.UNSAFE, text, ("  Run 'crm cluster rotate-key' first.",))
@@ -215,7 +222,7 @@ class Rollout:
     def _reject_corosync_only_nodes(self, but: str = "") -> None:
         """Raise Failure if a node runs Corosync without Pacekeeper.
 
-        It would reload its old files and leave the ring.
+        Such a node cannot receive the new corosync.conf, so it would reload its old one and drop out of the ring.
         """
         known = {*self.rings, but}
         if alone := sorted({name for ring in self.rings.values() for name in ring.ring if name not in known}):
@@ -267,7 +274,8 @@ class Rollout:
     def _wait(self, before: Mapping[str, RingNow]) -> None:
         """Wait until Corosync on all members uses the new settings.
 
-        Settings that were already unapplied in the earlier state `before` are ignored, because they may need a restart.
+        Do not wait for settings that were already pending before this change (as recorded in `before`), because they
+        may need a Corosync restart.
         """
         waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
         until = time.monotonic() + _IN_FORCE_S

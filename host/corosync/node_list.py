@@ -117,7 +117,10 @@ def hiding_node(text: str, name: str) -> str:
 
 
 def _adjust_to_node_count(before: str, text: str, more: int) -> str:
-    """Update expected_votes, consensus and two_node after the total votes have changed by `more`."""
+    """Return corosync.conf with expected_votes, consensus and two_node adjusted after adding or removing a node.
+
+    The argument `more` is the change in the total number of votes.
+    """
     root = parse(text)
     if expected := number(root, "quorum.expected_votes", 0):
         text = with_value(text, "quorum.expected_votes", str(max(1, expected + more)))

@@ -28,7 +28,10 @@ def all_findings(
     why: Mapping[str, InactiveReason],
     live: Sequence[Finding],
 ) -> list[Finding]:
-    """Return all findings, the most severe first. See `manage.status.health.findings` for the arguments."""
+    """Return the results of all cluster health checks, the most severe first.
+
+    See `manage.status.health.findings` for the arguments.
+    """
     if status.is_known and any(each.code == "live.not-run" for each in live):
         live = [*live, *about_replication(status, document, is_live=False)]
     names = unmonitored(document)

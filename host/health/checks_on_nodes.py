@@ -30,7 +30,10 @@ class NotPrivileged(Failure):
 
 
 def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> list[Finding]:
-    """Query the nodes now. `data` is the CIB of `status`. Raises NotPrivileged and BackendError."""
+    """Run the health checks that query the nodes directly.
+
+    `data` is the CIB from which `status` was computed. Raises NotPrivileged or BackendError.
+    """
     if not status.is_known or not backend.client().state().dc:
         return [not_run(NO_DC)]
     found = _about_machines(backend)

@@ -86,10 +86,10 @@ def about_device(rings: Rings) -> Iterator[Finding]:
 
 
 def _differing_groups(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:
-    """Describe which nodes have matching Corosync files, by grouping them on the digest that `mark_of` returns.
+    """Describe which nodes have identical Corosync files, or return "" if all do.
 
-    For example, `n1, n2 and n3` means that n3 differs from the other two. Return an empty string if all digests are
-    equal.
+    Files are compared by the digest that `mark_of` returns. Nodes with identical files are joined by commas, and the
+    groups by "and". Thus `n1, n2 and n3` means that n3 differs from n1 and n2.
     """
     groups: dict[bytes, list[str]] = {}
     for node, ring in rings.items():

@@ -22,7 +22,10 @@ _QUOTING_FILES = frozenset({
 
 
 def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
-    """Run the checks that query the nodes, and all other checks too if `with_problems`. Raises Failure."""
+    """Run the background health checks that query the nodes.
+
+    If `with_problems` is set, run all the other health checks too. Raises Failure.
+    """
     data, status = read_state(backend)
     started = int(time.time())
     live = [published(each, started) for each in run_live_checks(backend, status, data)]

@@ -32,7 +32,7 @@ _IPV6_MTU_MIN = 1280
 
 
 class Aspect(Struct, frozen=True):
-    """One check and its findings. `well` is the message to display if there are no findings."""
+    """One health check and the problems that it found. The field `well` is the message to display if it found none."""
 
     well: str
     findings: tuple[Finding, ...]
@@ -41,9 +41,11 @@ class Aspect(Struct, frozen=True):
 
 
 def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> list[Aspect]:
-    """Compare the members' reports from a trial reload, and return the result of each check.
+    """Check that the members' configuration files, links and clocks are consistent, and return the result of each
+    check.
 
-    `off` lists the offline nodes, and `took_ms` is the time that collecting the reports took.
+    `members` holds each node's reply to a dry run of a configuration reload. `off` lists the offline nodes, and
+    `took_ms` is how long it took to collect the replies.
     """
     now = {member.node: member.taken.now for member in members if member.taken.now is not None}
     in_files = dict(
@@ -101,10 +103,10 @@ def _check_files(node: str) -> Remedy:
 
 
 def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict[str, str]) -> Iterator[Finding]:
-    """Yield findings for errors and unapplied edits in each member's ha.cf and authkeys.
+    """Yield health findings for errors and unapplied edits in each member's ha.cf and authkeys.
 
-    A reload or restart is advised only if the edits are safe to apply. `unlike` has the differences between the
-    members' ha.cf files, by directive. `conflicts` is the result of `key_conflicts`.
+    A reload or restart is advised only if the edits are safe to apply. `unlike` lists the ha.cf directives that differ
+    between members. `conflicts` lists the members that would lose contact by loading their new authkeys.
     """
     trials = {member.node: member.taken for member in members}
     for node, conflict in conflicts.items():
@@ -131,7 +133,10 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
 
 
 def _severities(taken: FilesTaken) -> Sequence[Severity]:
-    """Return the severity of each problem. Released versions send it only inside the text, as `FILE: severity: `."""
+    """Return the severity of each configuration problem that a member reported.
+
+    For members on older releases, it is parsed from the message prefix `FILE: severity: `.
+    """
     if len(taken.severities) == len(taken.problems):
         return taken.severities
     return [
@@ -183,9 +188,10 @@ def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
-    """Report node addresses that are missing from a peer's ha.cf.
+    """Report each node whose current address is missing from a peer's ha.cf.
 
-    A running peer still replies to a changed address, but cannot find the node after a restart.
+    The peer learns the address while it runs, so the cluster works for now, but it will not find the node after a
+    restart.
     """
     in_use = {link.address for told in now.values() for link in told.all_links}
     named = {node: {address for link in told.all_links for address in link.named} for node, told in now.items()}
@@ -215,9 +221,10 @@ def _update_address(new: str, unused: set[str]) -> Remedy:
 
 
 def unused_addresses(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
-    """Return, for each node, the ucast addresses that belong to no node other than `gone`.
+    """Return, for each node, the `ucast` addresses in its ha.cf that no node uses.
 
-    The result is empty if this cannot be determined, because a node is offline or uses an address that ha.cf lacks.
+    The node `gone` is treated as already removed. The result is empty if this cannot be determined, because a node is
+    offline or uses an address that ha.cf lacks.
     """
     now = {node: told for node, told in now.items() if node != gone}
     if any(name not in (*now, gone) for told in now.values() for name in told.nodes) or any(_addresses(now)):
@@ -300,7 +307,10 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _shared_name(link: LinkNow, told: NodeNow) -> str:
-    """Return a link's name without the local address that the names of Corosync links include."""
+    """Return a name for a link that is the same on all nodes.
+
+    A Corosync link's name includes the local address, which is removed here.
+    """
     return link.name if told.ring is None else link.name.split()[0]
 
 
@@ -385,7 +395,10 @@ def _install_ntp(nodes: str) -> Remedy:
 
 
 def about_stalls(members: Sequence[NodeFiles]) -> Iterator[Finding]:
-    """Report each node's longest recent stall, unless the deadtime has since been raised to twice its length."""
+    """Report the longest recent stall of each node's heartbeat daemon.
+
+    Skip a stall if deadtime has since been raised to at least twice the stall's duration.
+    """
     for node, state in ((each.node, each.taken.now) for each in members if each.taken.now is not None):
         stall = next((each for each in state.stalls if state.clock_ms // 1000 - each.at < REMEMBERED_S), None)
         if stall is None or stall.duration_ms <= state.lost_after_ms // 2:

@@ -67,7 +67,11 @@ _ACTIVE_UNITS = "/run/systemd/units/invocation:"
 
 
 class Observation(msgspec.Struct, frozen=True):
-    """One result of inspecting a node. `{}` in the finding's text is replaced by all nodes with the same finding."""
+    """One result of running health checks on a node.
+
+    The finding's text contains the placeholder `{}`, which is later replaced by the names of all nodes that have the
+    same finding.
+    """
 
     finding: Finding | None = None
     names: dict[str, str] = {}
@@ -77,9 +81,10 @@ class Observation(msgspec.Struct, frozen=True):
 
 
 def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Finding]:
-    """Inspect all members, and all connected remote and guest nodes. Identical findings are merged.
+    """Run the node-level health checks on all members and all connected remote and guest nodes.
 
-    A problem that is already in `told` is left out.
+    Identical findings from several nodes are merged. `told` holds the problems that were already reported, which are
+    left out.
     """
     document = backend.parsed()
     members = backend.client().state().members
@@ -164,7 +169,10 @@ def _wrong_hosts_entries(sights: dict[str, list[Observation]]) -> Iterator[Findi
 
 
 def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
-    """Inspect the local node, whose name is `name`. Checks that may hang run last. `read` returns the current CIB."""
+    """Run the node-level health checks on this node, whose name is `name`.
+
+    Checks that may hang run last. The callback `read` returns the current CIB.
+    """
     document = Document.from_bytes(read(), "the CIB")
     cluster = _cluster(document)
     node = find_node(cluster, name, name)

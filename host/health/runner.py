@@ -24,9 +24,10 @@ from manage.status.stopped_resources import names_to_explain
 
 
 def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
-    """Return the status and all findings. Raises BackendError.
+    """Run the cluster health checks, and return the cluster status and all findings.
 
-    A privileged user queries the nodes now. Other users get the results of the DC's background check.
+    For a privileged user, the nodes are queried now. Other users get the results of the DC's last background check.
+    Raises BackendError.
     """
     data, status = read_state(backend)
     live = [A_FILE]

@@ -32,13 +32,12 @@ _OF_COROSYNC = "corosync"
 
 
 def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: bool = False) -> list[Path]:
-    """Link the cluster commands, such as `crm`, to Pacekeeper, and return the sorted paths whose originals are
-    diverted.
+    """Replace cluster commands such as `crm` with links to Pacekeeper.
 
-    With `keeps_corosync`, Corosync may be running and keeps its own tools.
-
-    Raises `InstallError` before any change if a command is already diverted by someone else, or if Pacemaker or
-    Corosync is running and `beside_others` is false. Errors from dpkg or the file system also raise `InstallError`.
+    Return the sorted paths at which another package's file was moved aside (diverted). With `keeps_corosync`, Corosync
+    keeps its own tools and may be running. Raise `InstallError`, before changing anything, if another package or the
+    administrator has already diverted a command. Do the same if Pacemaker or Corosync is running, unless
+    `beside_others` is set. Errors from dpkg or the file system also raise `InstallError`.
     """
     running = [] if beside_others else pacemaker_detection.running()
     if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
@@ -98,7 +97,10 @@ def restore_originals(root: Path = MACHINE) -> list[Path]:
 
 
 def link_free_names(root: Path = MACHINE) -> None:
-    """Link the command names that no other package provides. Raises `InstallError`."""
+    """Create links to Pacekeeper for the cluster commands, such as `crm`, that no other package provides.
+
+    Raises `InstallError`.
+    """
     with locked(root):
         _fill(root, {OWN_NAME: own_program()} | programs() | grammars())
 
@@ -111,14 +113,17 @@ def withdraw(root: Path = MACHINE) -> None:
 
 
 def is_placed(root: Path = MACHINE) -> bool:
-    """Return whether Pacekeeper has taken over all command names."""
+    """Return whether all the standard cluster commands, such as `crm` and `cibadmin`, now run Pacekeeper."""
     return below(root, MARK).exists()
 
 
 def _reject_conflicts(
     root: Path, wanted: dict[Path, Path], diversions: Diversions, listed: dict[Path, Diversion]
 ) -> None:
-    """Raise `InstallError` if any path is occupied by a file that Pacekeeper must not or cannot divert."""
+    """Check that Pacekeeper can put its command links at the `wanted` paths.
+
+    Raise `InstallError` if a path holds a file that must not or cannot be moved aside.
+    """
     for path, ours in wanted.items():
         found, aside = listed.get(path), _aside(path)
         if found is not None and found.package != PACKAGE:
@@ -136,20 +141,29 @@ def _reject_conflicts(
 
 
 def _drop_outdated(diversions: Diversions, path: Path, ours: Path) -> None:
-    """Delete the diverted copy if rpm has installed a newer file at the original path."""
+    """Delete the saved original of a program that Pacekeeper replaced, if rpm has since installed a newer version at
+    `path`.
+    """
     if not diversions.are_heeded and not _is_free(path, ours):
         _aside(path).unlink(missing_ok=True)
 
 
 def _put_aside(path: Path, ours: Path) -> None:
-    """Hard-link another package's file to its diverted path, unless dpkg has already installed a newer file there."""
+    """Preserve another package's file before Pacekeeper replaces it, by hard-linking it to a name such as
+    `crm.distrib`.
+
+    Do nothing if dpkg has already installed a newer version under that name.
+    """
     aside = _aside(path)
     if not _is_free(path, ours) and not os.path.lexists(aside):
         os.link(path, aside, follow_symlinks=False)
 
 
 def restore(path: Path, aside: Path) -> bool:
-    """Move a diverted file back, and return whether another package's file is now at `path`."""
+    """Move another package's original file from `aside` back to `path`.
+
+    Return whether `path` now holds another package's file.
+    """
     if not os.path.lexists(aside):
         return os.path.lexists(path) and not _is_link_of_ours(path)
     if os.path.lexists(path) and os.path.samestat(os.lstat(path), os.lstat(aside)):
@@ -200,7 +214,10 @@ def temporary_path(path: Path) -> Path:
 
 
 def _aside(path: Path) -> Path:
-    """Return the diverted path, such as `crm.distrib` or `crm.distrib.8.gz`. `man` needs the original extension."""
+    """Return the path at which another package's file is kept while Pacekeeper replaces it, such as `crm.distrib`.
+
+    A man page keeps its extension, as in `crm.distrib.8.gz`, so that `man` can still read it.
+    """
     name, dot, ending = path.name.partition(".")
     return path.with_name(f"{name}.distrib{dot}{ending}")
 

@@ -107,9 +107,10 @@ _FILES = {
 
 
 def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
-    """Install the compatibility units, backing up any local units of the same names.
+    """Install the compatibility units: systemd units named `pacemaker` and `corosync` that control Pacekeeper.
 
-    With `keeps_corosync`, keep the real Corosync unit. This function is idempotent. Raises OSError.
+    Any local units with those names are backed up. With `keeps_corosync`, the real Corosync unit is kept. This function
+    is idempotent. Raises OSError.
     """
     noted = below(root, ENABLED)
     if not noted.exists():
@@ -148,17 +149,17 @@ def restore_originals(root: Path = Path("/")) -> None:
 
 
 def are_placed(root: Path = Path("/")) -> bool:
-    """Return whether the compatibility units are installed."""
+    """Return whether Pacekeeper's replacements for the Pacemaker and Corosync systemd units are installed."""
     return below(root, ENABLED).exists()
 
 
 def keep_corosync(root: Path = Path("/")) -> bool:
-    """Return whether Pacekeeper's compatibility units were installed so that the real Corosync unit stays in use."""
+    """Return whether Pacekeeper has replaced Pacemaker's systemd unit but left the real Corosync unit in use."""
     return _is_ours(below(root, UNITS / ON_COROSYNC))
 
 
 def installed_units(root: Path = Path("/")) -> tuple[str, ...]:
-    """Return the names of the installed compatibility units."""
+    """Return the names of the Pacemaker and Corosync systemd units for which Pacekeeper has installed replacements."""
     return tuple(name for name in NAMES if _is_ours(below(root, UNITS / name)))
 
 

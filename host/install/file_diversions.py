@@ -27,14 +27,19 @@ _LINE = re.compile(r"(local )?diversion of (.*) to (.*?)(?: by (.*))?")
 
 
 class Diversion(Struct, frozen=True):
-    """The diverted path of a file and the package that diverted it. `package` is empty for a local diversion."""
+    """A record that a file has been moved aside, as by dpkg-divert.
+
+    It holds the file's new path and the package that moved it. `package` is empty if the administrator did.
+    """
 
     aside: Path
     package: str
 
 
 class Diversions:
-    """The diversions of the system whose root directory is `root`."""
+    """Manages the records of files that were moved aside, as by dpkg-divert, on the system whose root directory is
+    `root`.
+    """
 
     def __init__(self, root: Path) -> None:
         self._root = root

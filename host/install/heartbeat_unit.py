@@ -20,7 +20,10 @@ _OTHERS_PACKAGE = Path("/var/lib/dpkg/info/heartbeat.list")
 
 
 def install_if_free() -> None:
-    """Update Pacekeeper's unit if it is installed, or install it if no other unit has the name."""
+    """Install or update Pacekeeper's `heartbeat.service`.
+
+    Do nothing if a unit of that name belongs to something else, such as classic Heartbeat.
+    """
     if is_installed():
         place()
     elif not is_shared() and not _PLACE.is_symlink():  # A symbolic link masks the unit.
@@ -29,12 +32,17 @@ def install_if_free() -> None:
 
 
 def place() -> bool:
-    """Install Pacekeeper's unit, overriding any other, and return whether the file changed."""
+    """Install Pacekeeper's `heartbeat.service`, overriding any other unit of that name.
+
+    Return whether the unit file changed.
+    """
     return write(_PLACE, unit(UNIT, directory_of_programs()))
 
 
 def restore_classic() -> None:
-    """Remove Pacekeeper's unit if classic Heartbeat provides one."""
+    """Remove Pacekeeper's `heartbeat.service` if classic Heartbeat also provides that unit, so that the classic unit
+    applies again.
+    """
     if is_shared():
         withdraw()
 

@@ -36,7 +36,10 @@ def programs() -> dict[Path, Path]:
 
 
 def grammars() -> dict[Path, Path]:
-    """Map the system path of each CIB schema to Pacekeeper's file. Pacemaker's schemas are equivalent and may stay."""
+    """Map the system path of each CIB schema file to Pacekeeper's copy.
+
+    If Pacemaker has installed its own schemas at those paths, they need not be replaced, because they are equivalent.
+    """
     return {GRAMMARS / file.name: file for file in sorted(_grammars().glob("*.rng"))}
 
 
@@ -66,6 +69,8 @@ def package_home() -> Path | None:
 
 
 def _version_independent(path: Path) -> Path:
-    """Rewrite a path in a version's own directory to use the `current` link, so that it survives an upgrade."""
+    """Return `path` with its version-specific installation directory replaced by the `current` symbolic link, so that
+    the path stays valid after an upgrade.
+    """
     home = package_home()
     return home / "current" / path.relative_to(sys.prefix) if home and path.is_relative_to(sys.prefix) else path

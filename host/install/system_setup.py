@@ -157,7 +157,11 @@ def _is_on_corosync() -> bool:
 
 
 def _end_other_engine() -> None:
-    """Stop the compatibility units before a change of cluster stack redefines the `corosync` unit."""
+    """Stop Pacekeeper's replacement `pacemaker` and `corosync` units.
+
+    This is needed before a change of cluster stack, which swaps the `corosync` unit between the replacement and the
+    real one.
+    """
     if systemd_unit.query_unit().active not in ("", "inactive", "failed"):
         raise InstallError(
             "the engine in ha.cf differs from the cluster stack that this node is running. Undo the edit, "
@@ -177,10 +181,10 @@ def _place_units(*, keeps_corosync: bool) -> None:
 
 
 def _restore_original_units() -> None:
-    """Restore the original Pacemaker and Corosync units, and stop the compatibility units that replaced them.
+    """Restore the original Pacemaker and Corosync systemd units, and stop Pacekeeper's replacements.
 
-    Call this before the original commands are restored, because that step removes the marker file that keeps Pacemaker
-    from starting.
+    Call this before restoring the original commands. Restoring the commands removes the marker file that keeps
+    Pacemaker from starting.
     """
     if compatibility_units.are_placed():
         ours = compatibility_units.installed_units()
@@ -191,16 +195,20 @@ def _restore_original_units() -> None:
 
 
 def _start_compatibility_units() -> None:
-    """Start the compatibility units if the node is running. Errors are ignored, since the node does not need them."""
+    """Start Pacekeeper's replacement `pacemaker` and `corosync` units if the node is running.
+
+    Errors are ignored, because the node works without those units.
+    """
     node = systemd_unit.query_unit()
     if node.active == "active" and not node.job:
         systemd_unit.run_systemctl("--job-mode=fail", "start", *compatibility_units.installed_units())
 
 
 def _update_wrappers() -> None:
-    """Install or remove the wrappers that protect the cluster's units from package scripts, and wrap pcs if needed.
+    """Install or remove Pacekeeper's wrapper scripts as needed.
 
-    The former are installed only where they are needed, because the scripts of every package run through them.
+    One wraps pcs. The others keep package maintainer scripts from stopping the cluster's units. They are installed only
+    on systems that need them, because they affect the scripts of every package.
     """
     if compatibility_units.are_placed() or heartbeat_unit.conflicts_with_package():
         maintainer_script_guard.place()
@@ -220,7 +228,10 @@ def _change_unit(change: Callable[[], object]) -> None:
 
 
 def _refresh_names_and_units() -> list[str]:
-    """Update the units and command names after an upgrade. A name conflict gives a warning instead of an error."""
+    """Update Pacekeeper's systemd units and command links after an upgrade.
+
+    If another package's file is in the way, warn instead of failing.
+    """
     if command_links.is_placed():
         keeps_corosync = compatibility_units.keep_corosync()
         compatibility_units.place(keeps_corosync=keeps_corosync)
@@ -276,7 +287,9 @@ def _run(*command: str) -> None:
 
 
 def remove_unused(home: Path) -> list[str]:
-    """Delete the old versions that no process uses, and return their names."""
+    """Delete the installation directories of old Pacekeeper versions that no process is using, and return
+    their names.
+    """
     kept = {(home / "current").resolve(), *_used(home / "versions")}
     gone = [version for version in sorted((home / "versions").iterdir()) if version not in kept]
     for version in gone:
@@ -285,7 +298,11 @@ def remove_unused(home: Path) -> list[str]:
 
 
 def _used(versions: Path) -> set[Path]:
-    """Return the version directories in use. Every Pacekeeper process maps at least one library from its version."""
+    """Return the installation directories of the Pacekeeper versions that are still running.
+
+    They are found from the processes' memory maps, because every Pacekeeper process loads at least one library from its
+    version's directory.
+    """
     beginning = os.fsencode(f"{versions}/")
     found = set()
     for process in Path("/proc").iterdir():

@@ -28,12 +28,12 @@ _MORE_TIME_S = 60.0
 
 
 def action_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
-    """Return the action to forward from the `pacemaker` compatibility unit to Pacekeeper's unit `node`.
+    """Decide whether a stop or restart of the replacement `pacemaker` unit must be passed on to Pacekeeper's own unit,
+    whose state is `node`.
 
-    The result is `stop`, `restart` or an empty string. Starting Pacekeeper's unit turns a pending stop job of
-    `pacemaker` into a start. If a start of `node` and a stop of `pacemaker` are both pending, the stop is therefore the
-    later request. The exception is a stop requested by the stop hook of `node` itself, which is recognised by the
-    requester's PID, `ordered_by`.
+    Return `stop`, `restart`, or "" to do nothing. A stop is passed on even if Pacekeeper's unit is about to start. The
+    stop must be the newer request, because the start would otherwise have cancelled it. A stop that Pacekeeper's own
+    stop hook requested is not passed on. It is recognised by the requester's PID, `ordered_by`.
     """
     if asked == "restart":
         return asked if node.active == "active" and not node.job else ""
@@ -42,10 +42,12 @@ def action_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
 
 
 def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool, on_corosync: bool = False) -> str:
-    """Return the compatibility unit to stop after the node has exited, or an empty string if it is restarting.
+    """Return which of Pacekeeper's replacement units, `pacemaker` or `corosync`, to stop after the heartbeat daemon has
+    exited.
 
-    Stopping `corosync` also stops `pacemaker` and sbd. After a crash, sbd must keep running to receive the fencing
-    message. The real Corosync is never stopped, because a lock manager may depend on it.
+    Return "" if the daemon is restarting. Stopping `corosync` also stops `pacemaker` and sbd. It is therefore avoided
+    after a crash, when sbd must keep running to receive the fencing message. The real Corosync is never stopped,
+    because a lock manager may depend on it.
     """
     if node.job == "restart" or (node.job == "start" and node.job_waits):
         return ""
@@ -79,9 +81,10 @@ def _pass_on(asked: str, node: Unit) -> str:
 
 
 def on_node_stop(*, ended_well: bool) -> str:
-    """Stop the compatibility units after the node has exited, and return systemd's error, if any.
+    """Stop Pacekeeper's replacement `pacemaker` and `corosync` units after the heartbeat daemon has exited.
 
-    Wait for `pacemaker` to stop, so that its hook cannot find and stop a newly started node.
+    Return systemd's error message, or "" on success. Wait until `pacemaker` has stopped, because its stop hook could
+    otherwise stop a daemon that has just been started again.
     """
     sbd_runs = systemd_unit.query_unit(_SBD).active == "active"
     has_job = bool(systemd_unit.query_unit(PACEMAKER).job)  # If so, its hook is waiting for this one.
@@ -98,10 +101,10 @@ def on_node_stop(*, ended_well: bool) -> str:
 
 
 def _is_followed(node: Unit, ordered_by: int) -> bool:
-    """Return whether the `pacemaker` unit is being stopped only because Pacekeeper's daemon has already exited.
+    """Return whether the replacement `pacemaker` unit is stopping only because Pacekeeper's daemon has already exited.
 
-    Pacekeeper's unit `node` is then running just its stop hook. Return False if that unit is about to start again and
-    the stop was not requested by the hook.
+    `node` is the state of Pacekeeper's unit, which is then running its stop hook. If that unit is about to start again,
+    the result is True only if the hook itself requested the stop.
     """
     return node.sub == "stop-post" and (node.job not in ("start", "restart") or ordered_by == node.control_pid)
 

@@ -17,14 +17,15 @@ _OURS = b"#!/bin/sh\n# Written by Pacekeeper: "
 
 
 def aside(program: Path) -> Path:
-    """Return the path of the original program while it is wrapped."""
+    """Return the path to which a program is moved when Pacekeeper replaces it with a wrapper script."""
     return Path(f"{program}.distrib")
 
 
 def place(root: Path, filters: Mapping[Path, str]) -> None:
-    """Install wrappers, skipping programs that are missing or diverted by someone else.
+    """Replace programs with the wrapper scripts in `filters`.
 
-    The first line of each wrapper's text completes the marker comment and states its purpose. Raises `InstallError`.
+    Skip programs that are missing or that another package has already moved aside. The first line of each script's text
+    must state its purpose; it is appended to the comment that marks the script as Pacekeeper's. Raises `InstallError`.
     """
     diversions = Diversions(root)
     with locked(root):
@@ -61,7 +62,9 @@ def remove(root: Path, programs: Collection[Path]) -> None:
 
 
 def _drop_outdated(diversions: Diversions, path: Path) -> None:
-    """Delete the diverted copy if rpm has installed a newer file at the original path."""
+    """Delete the saved original of a program that Pacekeeper replaced, if rpm has since installed a newer version at
+    `path`.
+    """
     if not diversions.are_heeded and path.is_file() and not _is_filter(path):
         aside(path).unlink(missing_ok=True)
 

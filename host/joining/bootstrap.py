@@ -60,7 +60,10 @@ def first_files(links: Sequence[Interface], name: str, engine: Engine, deadtime_
 
 
 def node_files(ha_cf: str, key: bytes) -> list[File]:
-    """Return the two files that a node needs on either cluster stack."""
+    """Return the files authkeys and ha.cf for a new node.
+
+    They are needed both with the native cluster stack and with Corosync.
+    """
     return [
         File("config", AUTHKEYS, initial_config.authkeys(key).encode(), 0o600),
         File("config", HA_CF, ha_cf.encode(), 0o644),
@@ -68,7 +71,10 @@ def node_files(ha_cf: str, key: bytes) -> list[File]:
 
 
 def add_initial_settings(copy: WorkingCopy, name: str) -> None:
-    """Add the initial configuration. As with crmsh and pcs, stickiness prevents moves that only balance load."""
+    """Add the default settings of a new cluster to its configuration.
+
+    Like crmsh and pcs, set a default resource stickiness, so that resources are not moved merely to balance load.
+    """
     lines = f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
     load_objects(copy, [parse_line(line) for line in lines], "update")
 

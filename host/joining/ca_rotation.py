@@ -33,16 +33,19 @@ AT_ONCE = 32
 
 @dataclass(frozen=True, slots=True)
 class LeftOut:
-    """The members and remote nodes that were skipped and still have only the old CA."""
+    """The members and remote nodes that were skipped when the certificate authority (CA) was replaced.
+
+    They still have only the old CA.
+    """
 
     members: list[str]
     machines: list[str]
 
 
 def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None], *, force: bool) -> LeftOut:
-    """Rotate the CA.
+    """Replace the cluster's certificate authority (CA) with a new one on all members and remote nodes.
 
-    With `force`, skip offline members and unreachable remote nodes. Raises Failure and ClientError.
+    With `force`, skip offline members and unreachable remote nodes. Raises Failure or ClientError.
     """
     document, state = backend.parsed(), backend.client().state()
     machines = joined_machines(document)
@@ -98,7 +101,7 @@ def _send_to_all(config: Path, machines: list[JoinedMachine], message: Knock | T
 
 
 def _send(context: ssl.SSLContext, machine: JoinedMachine, message: Knock | Trust) -> str:
-    """Send a message to a machine. Return the reason for a failure, or an empty string."""
+    """Send a CA rotation message to one remote node. Return the reason for a failure, or "" on success."""
     try:
         if isinstance(message, Knock):
             ask_machine(context, machine, message, Here)

@@ -62,7 +62,11 @@ class _Journal(msgspec.Struct):
 
 
 def belongs_to_one_cluster(place: Place, name: str) -> bool:
-    """Return whether a file is specific to one cluster, and is therefore managed by `JoinFiles`."""
+    """Return whether a file belongs to one particular cluster, so that it must be replaced when the machine joins
+    another.
+
+    `JoinFiles` manages these files.
+    """
     return (place, name.partition("/")[0]) in _OWN
 
 
@@ -103,9 +107,10 @@ class JoinFiles:
         return self.is_open and bool(self._read().of_corosync)
 
     def put(self, files: Sequence[File], voters: tuple[str, ...] = ()) -> None:
-        """Back up the files of any previous cluster, and install the given files. Raises Failure.
+        """Back up the files of any previous cluster, and install the given files.
 
-        The node starts with `voters`, or by default with all nodes that the files list.
+        `voters` lists the nodes that will count towards quorum when this node starts. It defaults to all nodes named in
+        the files. Raises Failure.
         """
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
@@ -184,10 +189,10 @@ def _remove(path: Path) -> None:
 
 
 def _change_voters(state: Path, nodes: tuple[str, ...]) -> None:
-    """Store `nodes` as this node's list of the nodes that count towards quorum. Raises Failure and OSError.
+    """Save `nodes` in this node's state file as the nodes that count towards quorum.
 
-    An empty tuple selects the nodes in ha.cf. The stored incarnation number and membership votes are kept, because the
-    node may rejoin its previous cluster.
+    An empty tuple means the nodes in ha.cf. The file's restart counter and record of past membership votes are kept,
+    because they are needed if the node rejoins its previous cluster. Raises Failure or OSError.
     """
     known = _read_durable_state(state)
     if known.nodes != nodes:

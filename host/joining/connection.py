@@ -43,7 +43,7 @@ class ClusterBusy(JoinRefused):
 
 
 class JoinConnection:
-    """The inviting node's end of the connection."""
+    """The server side of a `crm cluster join` connection, used by the cluster node that issued the invitation."""
 
     def __init__(self, connected: ssl.SSLSocket) -> None:
         self._socket = connected
@@ -65,7 +65,10 @@ class JoinConnection:
 
 
 class InviterConnection:
-    """The new machine's end of the connection; a context manager."""
+    """The client side of a `crm cluster join` connection, used by the new machine to talk to the inviting node.
+
+    It is a context manager.
+    """
 
     def __init__(self, connected: ssl.SSLSocket) -> None:
         self._frames = FramedSocket(connected, FILES_BYTES_MAX)

@@ -34,7 +34,10 @@ def first_files(cluster: str, links: Sequence[Interface], token_s: int) -> list[
 
 
 def new_files(conf: str, key: bytes, token_s: int) -> list[File]:
-    """Return the files for a corosync.conf and a key. A `token_s` of 0 keeps the token timeout."""
+    """Return the files to install on a Corosync node, given the contents of corosync.conf and the key.
+
+    `token_s` sets Corosync's token timeout; 0 leaves it unchanged.
+    """
     if token_s:
         conf = timeouts.with_token(conf, token_s * 1000)
     return [
@@ -60,9 +63,10 @@ def shared_files() -> Iterator[File]:
 
 
 def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Finding]:
-    """Report Corosync requirements that the join cannot provide.
+    """Report what the administrator must set up by hand on a node that joins a Corosync cluster: a key file in a
+    non-standard location, or the corosync-qdevice package.
 
-    `has_device` is whether corosync-qdevice is installed.
+    `has_device` says whether that package is already installed.
     """
     if not (key := config_files.key_file(root)).is_relative_to(config_files.DIRECTORY):
         yield Finding(
@@ -103,10 +107,10 @@ def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> 
 
 
 def _test_port(address: str, port: int) -> int:
-    """Return the UDP port for the connectivity test before a join: Corosync's port if it is free, or else any free
-    port.
+    """Return the UDP port on which to test connectivity before a node joins.
 
-    Corosync binds its port only when it has a peer, so a port in use is already known to be reachable. Raises OSError.
+    Use Corosync's port if it is free. Otherwise use any free port: Corosync binds its port only when it has a peer, so
+    that port is already known to work. Raises OSError.
     """
     with socket.socket(family_of(address), socket.SOCK_DGRAM) as trying:
         try:

@@ -96,7 +96,10 @@ def other_software(
 
 
 def remote_port_conflicts(port: int, root: Path = Path("/")) -> Iterator[Finding]:
-    """Report anything that would prevent the remote daemon, which must be stopped, from listening on `port`."""
+    """Report anything that would prevent the remote node daemon from listening on `port`.
+
+    Call this only while that daemon is stopped.
+    """
     if _is_enabled("pacemaker_remote", root):
         yield Finding("pacemaker_remote is enabled and will start at boot", _stop("pacemaker_remote"))
     try:

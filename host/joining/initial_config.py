@@ -39,7 +39,11 @@ def ha_cf(
     writer: str = "crm cluster init",
     all_nodes: Mapping[str, Sequence[str]] | None = None,
 ) -> str:
-    """Return the ha.cf of a new cluster with one node, or with `all_nodes` and their address on each link."""
+    """Return the ha.cf of a new cluster.
+
+    By default it lists only `node`. If `all_nodes` is given, it lists each of those nodes with its address on each
+    link.
+    """
     nodes = all_nodes or {node: [link.address for link in links]}
     lines = [f"# Written by '{writer}'. Run 'heartbeat check' after editing this file."]
     times = _TIMES.format(

@@ -17,9 +17,10 @@ _ZONE = re.compile(r"(?<!\w)(fe[89ab][0-9a-f]:[0-9a-f:]+%)([^\s,#]+)", re.IGNORE
 def offers(
     config: HaConfig, interfaces: Sequence[Interface], ipv6: Mapping[Link, str] | None = None
 ) -> list[LinkOffer]:
-    """Return the links to offer to a new node, merging the ucast lines of each interface and address family.
+    """Return the description of this cluster's links that is sent to a joining node.
 
-    `ipv6` gives the local address of each IPv6 link.
+    All `ucast` lines with the same interface and address family count as one link. `ipv6` gives the local address of
+    each IPv6 link.
     """
     found: dict[tuple[str, str, str, int, str], LinkOffer] = {}
     for link in config.links:
@@ -44,10 +45,11 @@ def offers(
 
 
 def interface_for(link: LinkOffer, interfaces: Sequence[Interface], source: str, zone: str) -> Interface | None:
-    """Return the new machine's interface for a link, or None if it has none.
+    """Return the interface that a joining machine should use for a cluster link, or None if it has none.
 
-    `source` is the source address that routing selects, which may be a temporary IPv6 address. For a link-local
-    address, `zone` is the interface on which it was reached, since all interfaces share that network.
+    `source` is the local address that the kernel selects to reach the link, and may be a temporary IPv6 address. A
+    link-local address does not identify an interface, so in that case `zone` names the interface on which the peer was
+    reached.
     """
     if is_link_local(link.address):
         local = [each for each in interfaces if is_link_local(each.address)]

@@ -20,10 +20,11 @@ class Invitation:
     """
 
     def __init__(self, secret: bytes, until: float, name: str = "", kind: Kind = "member") -> None:
-        """Create an invitation that expires at `until`, in seconds on the caller's clock.
+        """Create an invitation to join the cluster.
 
-        For a member, `name` restricts the token to that host name unless it is empty. A remote or guest node is
-        assigned `name` regardless of its host name.
+        It expires at `until`, in seconds on the caller's clock. For a full cluster node, a non-empty `name` means that
+        only the host of that name may use it. A remote or guest node is given `name` as its node name, whatever its
+        host name.
         """
         self.kind = kind
         self._secret = secret
@@ -56,7 +57,10 @@ class Invitation:
         return ""
 
     def admit(self) -> None:
-        """Bind the token to the joining node, before that node is announced to the members."""
+        """Restrict the join token to the node that is now joining, so that no other machine can use it.
+
+        Call this before the members are told about the node.
+        """
         assert self._joining, "a node must be in the process of joining with this invitation"
         self._name = self._joining
 
@@ -68,7 +72,7 @@ class Invitation:
         self._joining = ""
 
     def withdraw(self) -> None:
-        """Reject further attempts. A join that is in progress may finish."""
+        """Withdraw the invitation, so that new join attempts are rejected. A join that is in progress may finish."""
         self._until = -math.inf
 
     def ended(self, now: float) -> str:

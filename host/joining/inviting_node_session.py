@@ -46,7 +46,10 @@ class JoinSession:
         admit: Callable[[], None],
         lock: MembershipLock,
     ) -> None:
-        """Prepare the join. `admit` is called just before the node is announced to the members."""
+        """Create the inviting node's handler for one join attempt.
+
+        The callback `admit` runs just before the members are told about the new node.
+        """
         self._cluster = cluster
         self._visitor = visitor
         self._machine = machine
@@ -83,10 +86,10 @@ class JoinSession:
                     raise ValueError("unexpected second Knock message")
 
     def _wait_for_lock(self) -> None:
-        """Wait for the cluster-wide lock that serialises joins.
+        """Wait for the cluster-wide lock that lets only one node join at a time.
 
-        The lock is taken before the `Welcome` reply is sent, because another join would change the members and ports
-        that the reply lists.
+        The lock must be held before the list of members and ports (`Welcome`) is sent to the new node, because another
+        join would make that list outdated.
         """
         until = time.monotonic() + SILENT_WAIT_S
         while holder := self._lock.try_acquire():
@@ -148,7 +151,9 @@ class JoinSession:
 
 
 def ends_of(link: LinkOffer, device: str, own: str, other: str) -> PathEnds:
-    """Return the endpoints of a link from the viewpoint of the side whose address is `own`."""
+    """Return the local and remote endpoints of a cluster link, where `own` is the local address and `other` is the
+    peer's.
+    """
     of_inviting = link.trial_port or link.port
     port, other_port = (of_inviting, link.port) if own == link.address else (link.port, of_inviting)
     return PathEnds(link.kind, device, own, other, port, link.stream_port, link.group, link.ttl, other_port)

@@ -29,10 +29,10 @@ def about_name(name: str) -> Iterator[Finding]:
 
 
 def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[str]) -> Iterator[Finding]:
-    """Report a problem if, on the node `where`, the node name `name` resolves only to addresses of other machines.
+    """Report a node name that resolves to the wrong machine.
 
-    `own` lists the real addresses of the node `name`. An address family is ignored if that node has no address in it,
-    or only link-local ones.
+    `found` holds the addresses to which `name` resolves on the node `where`, and `own` holds the named node's real
+    addresses. An address family is ignored if `own` has no address in it, or only link-local ones.
     """
     lasting = [address for address in own if not is_link_local(address)]
     found = [address for address in found if is_ipv6(address) in map(is_ipv6, lasting)]
@@ -42,14 +42,20 @@ def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[s
 
 
 def about_versions(new: Machine, old: Machine) -> Iterator[Finding]:
-    """Warn about different versions, which are compatible but should be mixed only during a rolling upgrade."""
+    """Warn if the joining node runs a different Pacekeeper version from the inviting node.
+
+    Different versions work together, but should be mixed only during a rolling upgrade.
+    """
     if new.version != old.version:
         text = f"{new.name} runs version {new.version}, but {old.name} runs {old.version} (the versions are compatible)"
         yield Finding(text, "upgrade the older node when convenient; see 'crm help manual upgrade'", refuses=False)
 
 
 def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Finding]:
-    """Report a clock difference. `travelled_ms` is the round-trip time, which bounds the measurement error."""
+    """Report a difference between the clocks of the joining node and the inviting node.
+
+    `travelled_ms` is the network round-trip time, which limits the accuracy of the comparison.
+    """
     apart = abs(new.clock_ms + travelled_ms // 2 - old.clock_ms)
     if apart - travelled_ms > CLOCKS_MS_MAX:
         text = f"the clocks of {new.name} and {old.name} differ by {human_duration(round(apart / 1000))}"

@@ -24,7 +24,9 @@ def headers_bytes(address: str) -> int:
 
 
 class PathTest:
-    """One side's state of the connectivity test for all links."""
+    """Tracks one machine's progress in the network test that a joining machine and the inviting node run over all
+    cluster links.
+    """
 
     def __init__(self, marker: bytes, side: int, mtus: Sequence[int], headers: Sequence[int]) -> None:
         """Start a connectivity test between a joining machine and the inviting node.

@@ -51,10 +51,17 @@ class _LinkSocket(Struct, frozen=True):
 
 
 class Probes:
-    """One side's sockets for the link test. They must be open before the peer is asked to start."""
+    """The sockets that one machine uses to test the cluster links before a join.
+
+    Open them before asking the other machine to start sending.
+    """
 
     def __init__(self, ends: Sequence[PathEnds], *, listens: bool) -> None:
-        """Open the sockets. A new machine sets `listens` to open the TCP ports too. Raises LinkError and OSError."""
+        """Open the sockets for testing the cluster links before a join.
+
+        The joining machine passes `listens=True`, so that it also listens on the TCP ports. Raises LinkError or
+        OSError.
+        """
         self._ends = ends
         self._open = contextlib.ExitStack()
         try:
@@ -104,7 +111,7 @@ class Probes:
                     way.socket.sendto(data, way.target)
 
     def _receive(self, test: PathTest) -> None:
-        """Process incoming datagrams until the next round is due."""
+        """Pass incoming datagrams to the link test until it is time to send the next round of test packets."""
         until = time.monotonic() + _EVERY_S
         while (left := until - time.monotonic()) > 0:
             for ready in select.select([way.socket for way in self._ways], [], [], left)[0]:
@@ -123,7 +130,7 @@ class Probes:
 
 
 def _connects(end: PathEnds) -> bool:
-    """Return whether a TCP connection to the peer's stream port succeeds."""
+    """Return whether a TCP connection can be made to the peer's cluster port."""
     try:
         with socket.socket(family_of(end.own)) as trying:
             trying.settimeout(PATIENCE_S)

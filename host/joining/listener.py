@@ -40,7 +40,7 @@ _Session = JoinSession | RemoteJoinSession | MembershipConfirmation
 
 
 class JoinListener:
-    """Accepts and handles the connections for one invitation."""
+    """Accepts and handles connections from machines that try to join the cluster with one invitation's token."""
 
     def __init__(self, directories: NodeDirectories, invitation: Invitation, context: ssl.SSLContext) -> None:
         self._directories = directories
@@ -137,7 +137,10 @@ class JoinListener:
 def serve_invitation(
     directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None], kind: Kind = "member"
 ) -> None:
-    """Create an invitation and serve it for up to `seconds`. `tell` receives the port and token. Raises Failure."""
+    """Create an invitation to join the cluster, and accept join attempts for up to `seconds`.
+
+    The callback `tell` receives the listening port and the join token. Raises Failure.
+    """
     syslog.openlog("pacekeeper-join", syslog.LOG_PID, syslog.LOG_DAEMON)
     context, fingerprint = server_side(os.uname().nodename)
     secret = os.urandom(SECRET_BYTES)
@@ -163,7 +166,10 @@ def _listen() -> socket.socket:
 
 @contextlib.contextmanager
 def _pid_file(directories: NodeDirectories, port: int) -> Iterator[None]:
-    """Hold a locked PID file, by which `listener_pids` finds this process while it is running."""
+    """Create and lock a PID file for the duration of a `with` block.
+
+    It lets other commands find this process, which serves a join invitation.
+    """
     path = directories.run / NOTES / str(port)
     make_directory(path.parent, 0o700)
     with path.open("w") as note:

@@ -40,7 +40,10 @@ SETTLE_S_MAX = 30.0
 
 
 class MemberAdmission:
-    """Queries and changes the cluster during a join, over its own connection. Methods raise Failure or ClientError."""
+    """Performs the cluster queries and changes that the inviting node needs to add a member.
+
+    It uses its own connection to the controller. Methods raise Failure or ClientError.
+    """
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
@@ -49,7 +52,10 @@ class MemberAdmission:
         """The unicast addresses of the nodes that `enlist` has added."""
 
     def welcome(self, new: Machine, marker: bytes) -> Welcome:
-        """Return the first reply to a new machine, including the problems that the inviting node has found with it."""
+        """Return the inviting node's first reply to a joining machine.
+
+        It describes the cluster and lists any problems found with that machine.
+        """
         trials = self.settled_members()
         copy, members = read_copy(self._backend), self._backend.client().state().members
         if new.name in members:
@@ -157,7 +163,10 @@ class MemberAdmission:
         return result.config
 
     def files(self) -> tuple[File, ...]:
-        """Return the files for a new node. The ha.cf still contains the inviting node's interface names."""
+        """Return the configuration files to send to a new node.
+
+        Their ha.cf uses the inviting node's interface names, which the new node must replace with its own.
+        """
         ha_cf = File("config", HA_CF, (self._directories.config / HA_CF).read_bytes(), 0o644)
         return (
             *shared_files(self._directories),
@@ -215,9 +224,9 @@ class MemberAdmission:
         return name in self._backend.client().state().members
 
     def give_vote(self, name: str, standby: bool = False) -> None:
-        """Add a node to the CIB unless it is listed, so that it counts towards quorum and can run resources.
+        """Add a node to the CIB if it is not there yet, so that it counts towards quorum and can run resources.
 
-        `standby` is set in the same write. The scheduler ignores unlisted nodes, so it never sees this node online.
+        With `standby`, the same write puts the node in standby, so that no resource can start on it in between.
         """
         wanted_id = dict(self._backend.client().state().node_ids).get(name, "")
 
@@ -230,7 +239,7 @@ class MemberAdmission:
         edit(self._backend, change)
 
     def put_in_standby(self, name: str) -> None:
-        """Put a listed node in standby before its replacement starts."""
+        """Put an existing node in standby before a replacement machine joins under its name."""
         change_attribute(self._backend, name, "standby", "on", "forever")
 
 

@@ -75,16 +75,18 @@ class MembershipLock:
         return holder
 
     def renew(self) -> None:
-        """Refresh the membership lock, so that other processes do not treat it as abandoned.
+        """Refresh the timestamp of the cluster-wide lock that serialises joins, so that other processes do not treat it
+        as abandoned.
 
-        If this process has already lost the lock, raise ClientError instead of taking it again.
+        Raise ClientError if this process no longer holds the lock.
         """
         self.verify()
         self._write(f"{self._clock():.0f} {self._purpose}")
 
     def verify(self) -> None:
-        """Raise ClientError if this process has lost the membership lock because it, or its node, appeared to
-        be dead.
+        """Raise ClientError if this process no longer holds the cluster-wide lock that serialises joins.
+
+        Another process may break the lock when this process or its node appears to be dead.
         """
         with self._connect() as client:
             is_missing = not client.attributes_in_memory(name=self._name).values
@@ -112,9 +114,10 @@ class MembershipLock:
             client.update_attribute(self._name, value, lifetime="reboot", private=True)
 
     def _other_claim(self) -> str:
-        """Describe the operation of any other process that holds or is acquiring the membership lock.
+        """Return what another process is doing, such as "the join of n3", if it holds or is acquiring the lock that
+        serialises joins.
 
-        Lock entries that their processes have abandoned are removed.
+        Return "" if there is no such process. Abandoned lock entries are removed along the way.
         """
         holder, now = "", self._clock()
         with self._connect() as client:

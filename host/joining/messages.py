@@ -103,7 +103,10 @@ class Finding(Struct, frozen=True):
 
 
 class Knock(Struct, frozen=True, tag=True):
-    """The new machine's first message, which presents the secret. The reply is Welcome, Busy or Refused."""
+    """The first message from a joining machine to the inviting node.
+
+    It presents the secret from the join token. The reply is Welcome, Busy or Refused.
+    """
 
     protocol: int
     secret: bytes
@@ -113,13 +116,19 @@ class Knock(Struct, frozen=True, tag=True):
 
 
 class TryPaths(Struct, frozen=True, tag=True):
-    """A request to test the links, with the new machine's address on each. The reply is PathsTried."""
+    """A joining machine's request to test the cluster links.
+
+    It gives the machine's address on each link. The reply is PathsTried.
+    """
 
     addresses: tuple[str, ...]
 
 
 class LetIn(Struct, frozen=True, tag=True):
-    """A request to be admitted after the preflight checks. The reply is Admitted or Refused."""
+    """A joining machine's request to be added to the cluster, sent after the preflight checks.
+
+    The reply is Admitted or Refused.
+    """
 
     addresses: tuple[str, ...]
     """The new machine's address on each link."""
@@ -179,7 +188,10 @@ class Welcome(Struct, frozen=True, tag=True):
 
 
 class Heard(Struct, frozen=True):
-    """One side's test result for a link: whether `small` datagrams and `whole` (MTU-sized) datagrams arrived."""
+    """The result of testing one link before a join, as seen by one of the two machines.
+
+    `small` says whether small datagrams arrived, and `whole` whether MTU-sized ones did.
+    """
 
     small: bool
     whole: bool

@@ -62,7 +62,7 @@ def _ping_all(ways: Sequence[AddressPair]) -> list[int]:
 
 
 def _receive_replies(echoes: Sequence[EchoSocket], heard: list[int]) -> None:
-    """Record echo replies in `heard` until the next round is due."""
+    """Record ping replies in `heard` until it is time to send the next round of pings."""
     by_socket = {echo.socket: echo for echo in echoes}
     until = time.monotonic() + _EVERY_S
     while (left := until - time.monotonic()) > 0:

@@ -58,7 +58,10 @@ class JoinFindings(Struct, frozen=True):
 
 
 def examine(host: InviterConnection, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
-    """Present the token and run the preflight checks. Raises `JoinRefused`, Failure, OSError and ValueError."""
+    """Send the join token to the inviting node, and run the checks that precede a join.
+
+    Raises `JoinRefused`, Failure, OSError or ValueError.
+    """
     announced = ""
     while True:
         here, begun = this_machine(), time.monotonic()
@@ -137,7 +140,10 @@ def join_as_member(
     force: bool,
     standby: bool = False,
 ) -> None:
-    """Install the cluster's files and start this node. On error, undo all changes and raise as `examine` does."""
+    """Install the cluster's files on this machine and start it as a cluster node.
+
+    On error, undo all changes and raise `JoinRefused`, Failure, OSError or ValueError.
+    """
     interfaces = examined.interfaces
     devices = {link.device: own.device for link, own in zip(examined.welcome.links, interfaces, strict=True)}
     admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces, force, standby), Admitted)

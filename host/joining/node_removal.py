@@ -28,7 +28,10 @@ def deconfigure(directories: NodeDirectories) -> None:
 
 
 def leave_cluster(directories: NodeDirectories) -> None:
-    """Stop and deconfigure this node and its Corosync, which would keep trying to join. Raises Failure and OSError."""
+    """Stop this node and deactivate its cluster configuration.
+
+    Do the same for Corosync, which would otherwise keep trying to rejoin. Raises Failure or OSError.
+    """
     on_corosync = local_corosync.is_engine()
     node_service_control.stop()
     if on_corosync:

@@ -40,7 +40,10 @@ _TRY_S = 3.0
 
 
 def remote_names(document: Document) -> set[str]:
-    """Return the names of all remote and guest nodes, including those that have a certificate but no connection yet."""
+    """Return the names of all remote and guest nodes in the CIB.
+
+    This includes nodes that were issued a certificate but have no connection resource yet.
+    """
     return {*remote_nodes(document), *(node.uname for node in nodes(document) if node.kind == "remote")}
 
 
@@ -79,7 +82,10 @@ def refuse_earlier_versions(backend: Backend) -> None:
 
 
 def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str, standby: bool = False) -> None:
-    """Record a remote node's certificate fingerprint. If `connection_to` is set, add a connection to that address."""
+    """Record a remote node's certificate fingerprint in the configuration.
+
+    If `connection_to` is set, also add a connection resource for that address.
+    """
     node = copy.find_node(name)
     if node is None:
         values = {"id": name, "uname": name, "type": "remote"}
@@ -105,7 +111,10 @@ class RemoteAdmission:
         self._certificate = ""
 
     def welcome(self, new: Machine) -> Welcome:
-        """Return the first reply to the new machine, including any problems found with it."""
+        """Return the inviting node's first reply to a machine that joins as a remote node.
+
+        The reply lists any problems found with that machine.
+        """
         if not new.knows_remote:
             text = (
                 f"the Pacekeeper version on {new.name} cannot run as a remote node. Install the same version "
@@ -132,7 +141,10 @@ class RemoteAdmission:
         )
 
     def enter(self, standby: bool = False) -> None:
-        """Verify that the remote node is reachable, then add it to the CIB. An unreachable node would be fenced."""
+        """Add the remote node to the CIB.
+
+        First verify that it is reachable, because the cluster would fence a remote node that it cannot connect to.
+        """
         _, known = self._checked()
         self._reach(known)
         connection_to = "" if known is not None or self._guest else self._address
@@ -168,7 +180,10 @@ class RemoteAdmission:
             time.sleep(0.2)
 
     def _connection_error(self, place: MachineAddress) -> str:
-        """Connect and verify the new certificate. Return an error message, or an empty string on success."""
+        """Connect to the new remote node and check that it presents the certificate just issued.
+
+        Return an error message, or "" on success.
+        """
         try:
             context = member_context(self._config)
             with socket.create_connection((place.host, place.port), _TRY_S) as bare, context.wrap_socket(bare) as tls:

@@ -33,12 +33,14 @@ _CREDENTIALS = struct.Struct("3i")
 
 
 def settings_for(port: int) -> list[File]:
-    """Return the settings file that selects a port, or no file for the default port."""
+    """Return the files needed to make the remote node daemon listen on `port`: one settings file, or none for the
+    default port.
+    """
     return [] if port == DEFAULT_PORT else [File("config", SETTINGS, f"{_PORT}={port}\n".encode(), 0o644)]
 
 
 def process(directories: NodeDirectories) -> int:
-    """Return the PID of the daemon that serves the local tool socket, or 0 if there is none."""
+    """Return the PID of the daemon that listens on this machine's socket for command-line tools, or 0 if none does."""
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as asking:
         asking.settimeout(START_S_MAX)
         asking.connect(os.fspath(directories.crmd_socket))
@@ -103,7 +105,10 @@ def _start_without_systemd(directories: NodeDirectories) -> subprocess.Popen[byt
 
 
 def stop(directories: NodeDirectories) -> None:
-    """Stop the remote daemon and wait until it exits, by which time its services have moved. Raises Failure."""
+    """Stop the remote node daemon and wait for it to exit.
+
+    It exits only after the cluster has moved this node's resources away. Raises Failure.
+    """
     if has_unit(REMOTE):
         run_program(["systemctl", "stop", REMOTE], seconds=STOP_S_MAX)
     if not (number := process(directories)):

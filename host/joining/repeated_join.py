@@ -34,12 +34,16 @@ from manage.common.tool_error import Failure
 
 
 def remember_token(directories: NodeDirectories, token: JoinToken) -> None:
-    """Store the public part of a token that this machine's cluster has accepted."""
+    """Save the fingerprint of a join token that this machine has used successfully, so that a repeated join command is
+    recognised.
+
+    The token's secret is not saved.
+    """
     write_atomically(directories.state / USED_TOKEN, token.fingerprint.hex().encode(), 0o600)
 
 
 def is_used_token(directories: NodeDirectories, token: JoinToken) -> bool:
-    """Return whether this is the last token that this machine's cluster accepted from it."""
+    """Return whether `token` is the join token that this machine last used successfully."""
     path = directories.state / USED_TOKEN
     return path.exists() and path.read_bytes() == token.fingerprint.hex().encode()
 
@@ -61,7 +65,11 @@ def confirm_membership(inviting: InviterConnection, token: JoinToken, directorie
 
 
 class MembershipConfirmation:
-    """The inviting node's side of `confirm_membership`. `remote_name` is empty if a member was invited."""
+    """Runs on the inviting node to confirm that a machine which repeats its join command already belongs to the
+    cluster.
+
+    `remote_name` is the machine's remote node name, or empty for a full cluster node.
+    """
 
     def __init__(self, directories: NodeDirectories, visitor: JoinConnection, knock: Knock, remote_name: str) -> None:
         self._directories = directories
@@ -71,7 +79,10 @@ class MembershipConfirmation:
         self.is_member = False
 
     def run(self) -> None:
-        """Confirm the membership, or raise Failure. The cluster is not changed."""
+        """Confirm to the connecting machine that it already belongs to this cluster, or raise Failure if it does not.
+
+        The cluster is not changed.
+        """
         credential = self._credential(LiveBackend().parsed())
         if not credential or not hmac.compare_digest(self._knock.proof, _proof(credential, self._knock.secret)):
             text = f"{self._knock.machine.name} belongs to another cluster, was removed, or has an outdated key"
@@ -80,7 +91,11 @@ class MembershipConfirmation:
         self._visitor.answer(Joined())
 
     def _credential(self, document: Document) -> bytes:
-        """Return the credential of the invited node, or nothing if the CIB does not list that node."""
+        """Return the value with which a machine proves that it already belongs to this cluster.
+
+        This is the cluster key for a member, or the certificate fingerprint for a remote node. Return empty bytes if
+        the CIB does not list the node.
+        """
         if self._remote_name:
             attributes = next((node.attributes for node in nodes(document) if node.uname == self._remote_name), {})
             return attributes.get(CERTIFICATE_ATTRIBUTE, "").encode()

@@ -74,7 +74,10 @@ def local_links(nodes: Nodes, here: str, interfaces: Sequence[Interface]) -> lis
 def static_files(
     nodes: Nodes, here: str, links: Sequence[Interface], key: str, *, name: str, engine: Engine, deadtime_s: int
 ) -> list[File]:
-    """Return the files of the node `here`. Those of the other nodes differ only in their interface names."""
+    """Generate the configuration files for the node named `here`, in a cluster whose nodes are all listed in advance.
+
+    Every node gets the same files, except for interface names.
+    """
     # Machines with different versions must derive the same keys, so this derivation cannot change.
     description = msgspec.json.encode([name, engine, deadtime_s, nodes])
     keys = HKDF(SHA256(), SECRET_BYTES + node_list.KEY_BYTES, description, b"pacekeeper init").derive(key.encode())
@@ -96,7 +99,10 @@ def _corosync_conf(cluster: str, nodes: Nodes) -> str:
 
 
 def _initial_cib(name: str) -> bytes:
-    """Return the first CIB. No DC has confirmed it, so the CIB of an existing cluster takes precedence."""
+    """Return the initial CIB for a new cluster.
+
+    It is not marked as confirmed by a DC, so it cannot overwrite the CIB of a cluster that already exists.
+    """
     copy = WorkingCopy(empty_document().root)
     add_initial_settings(copy, name)
     copy.document.set_attribute(copy.cib, "epoch", "1")

@@ -30,7 +30,10 @@ def member_trials(client: Client) -> dict[str, FilesTaken]:
 
 
 def gather(client: Client) -> ClusterFacts:
-    """Return the state of the cluster, with the quorum rules of this node's files. Raises ClientError, Failure."""
+    """Collect the cluster state that is needed to judge whether a restart is safe.
+
+    The quorum settings are read from this node's configuration files. Raises ClientError or Failure.
+    """
     trials: dict[str, FilesTaken] = {}
     with suppress(ClientError):  # quorum can be checked without them
         trials = member_trials(client)

@@ -40,9 +40,9 @@ def rings_in(trials: Mapping[str, FilesTaken]) -> dict[str, RingNow]:
 
 
 def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync: bool) -> list[str]:
-    """Return the reasons against restarting `nodes` together.
+    """Return the reasons why it is unsafe to restart `nodes` at the same time.
 
-    `with_corosync`: Corosync is restarted too, and all the nodes stop before any of them starts.
+    Set `with_corosync` if Corosync is restarted too, in which case all the nodes stop before any of them starts.
     """
     rings = rings_in(facts.trials)
     voting = {*facts.members, *(name for ring in rings.values() for name in ring.ring)}
@@ -78,7 +78,9 @@ def _quorum_risks(facts: ClusterFacts, voting: set[str], nodes: set[str]) -> Ite
 
 
 def file_risks(trials: Mapping[str, FilesTaken], node: str) -> Iterator[str]:
-    """Yield the reasons why `node` must not restart with its ha.cf and authkeys while the other members run."""
+    """Yield the reasons why it is unsafe to restart `node` with the ha.cf and authkeys now on its disk, while the other
+    members keep running.
+    """
     yield from trials[node].restart_risks
     if conflict := key_conflicts(trials).get(node):
         yield f"{conflict}: {ADVICE}"

@@ -9,10 +9,11 @@ _CAPABILITIES_VERSION = 0x20080522
 
 
 def become_user(uid: int, gid: int, groups: Sequence[int]) -> None:
-    """Switch to the given user and groups, drop all capabilities and set no_new_privs. Raises OSError.
+    """Switch this process to the given user and groups, drop all capabilities and set no_new_privs.
 
-    Changing the user keeps inheritable capabilities, which a program with file capabilities could regain. no_new_privs
-    is needed because the requester may itself be barred from programs such as sudo.
+    Capabilities are dropped explicitly, because inheritable ones survive a change of user and a program with file
+    capabilities could regain them. no_new_privs blocks programs such as sudo, which the client that this process acts
+    for may not be allowed to use. Raises OSError.
     """
     assert uid != 0, "when privileges are dropped, the target user must not be root"
     os.setgroups(groups)

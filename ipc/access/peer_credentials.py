@@ -66,7 +66,10 @@ def group_id() -> int | None:
 
 
 def classify_client(peer: Credentials, group: int | None) -> ClientCategory:
-    """Classify a client for the permission table. `group` is the GID of haclient."""
+    """Return the category that determines a client's permissions, based on its user and groups.
+
+    `group` is the GID of haclient.
+    """
     if peer.uid == 0:
         return ClientCategory.ROOT
     if peer.uid == os.geteuid():

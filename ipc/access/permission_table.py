@@ -11,7 +11,10 @@ from enum import Enum
 
 
 class ClientCategory(Enum):
-    """A category of client. The values are the column headings of the table in the manual."""
+    """A category of users with the same permissions.
+
+    The enum values are the column headings of the permissions table in the manual.
+    """
 
     ROOT = "root"
     DAEMONS = "daemons' user"
@@ -27,7 +30,9 @@ class ClientCategory(Enum):
 
 
 class Right(Enum):
-    """An entry in the permission table."""
+    """Whether a category of users may perform an operation: yes, no, as far as their ACL permits, or only on their own
+    files and processes.
+    """
 
     YES = "yes"
     NO = "no"
@@ -105,7 +110,7 @@ _RIGHTS = {deed: dict(zip(ClientCategory, rights, strict=True)) for _, deed, rig
 
 
 def right(who: ClientCategory, deed: Privilege) -> Right:
-    """Return the permission table's entry for a client category and an operation."""
+    """Return whether, and on what condition, users of the category `who` may perform the operation `deed`."""
     return _RIGHTS[deed][who]
 
 

@@ -36,9 +36,10 @@ def is_secret(name: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
 
 
 def is_masked(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
-    """Return whether a value is a secret or contains one, such as `user=a,password=b`.
+    """Return whether a parameter's value must be hidden in output, because it is a secret or contains one, as in
+    `user=a,password=b`.
 
-    `patterns` selects the names of secrets. If it is empty, the result is always False.
+    `patterns` matches the names of secret parameters. With no patterns, nothing is hidden.
     """
     if is_secret(name, patterns):
         return True

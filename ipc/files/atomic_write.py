@@ -52,8 +52,8 @@ def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
 def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
     """Overwrite a file in place, keeping its inode for programs that have it open.
 
-    A complete copy is written next to it and disk space is reserved first. If a later step fails, the copy remains.
-    `read_whole` never sees partial content. Raises OSError.
+    As a safeguard, first write a complete copy next to the file and reserve disk space. The copy is left for recovery
+    if overwriting fails. Readers that use `read_whole` never see partial content. Raises OSError.
     """
     path = os.path.realpath(name)
     # the directory may be writable even if the file is not
@@ -88,7 +88,11 @@ def read_whole(name: str | os.PathLike[str]) -> bytes:
 
 
 def _lock(descriptor: int, kind: int) -> None:
-    """Lock a file until it is closed. An OFD lock works between threads and does not conflict with `flock FILE crm`."""
+    """Lock a file until its descriptor is closed.
+
+    This uses an open file description (OFD) lock, which also excludes other threads. It does not conflict with
+    flock(1), so users can still run `flock FILE crm ...`.
+    """
     whole = _FLOCK.pack(kind, os.SEEK_SET, 0, 0, 0)
     for _ in range(int(LOCK_WAIT_S / _POLL_S)):
         try:

@@ -37,9 +37,9 @@ def private(path: str, flags: int) -> int:
 
 
 def confine(path: str | os.PathLike[str], most: int) -> bool:
-    """Remove any permissions beyond `most` from a path, and return whether its mode changed.
+    """Clear all of a path's permission bits that are not in the mask `most`, and return whether its mode changed.
 
-    Symbolic links and files of other users are left unchanged. Raises OSError.
+    Symbolic links and other users' files are left unchanged. Raises OSError.
     """
     found = os.lstat(path)
     mode = stat.S_IMODE(found.st_mode)
@@ -50,7 +50,7 @@ def confine(path: str | os.PathLike[str], most: int) -> bool:
 
 
 def open_to_others(path: str | os.PathLike[str]) -> str:
-    """Return the path or its parent directory if that is world-writable, or an empty string."""
+    """Check whether a path or its parent directory is world-writable. Return the one that is, or "" if neither is."""
     whole = os.fspath(path)
     for place in (whole, os.path.dirname(whole) or "."):
         try:

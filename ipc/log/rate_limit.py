@@ -22,14 +22,21 @@ class _Counts:
 
 
 class RateLimitedLog:
-    """Logs the first messages of each cause, and a periodic count of the rest. It requires a running event loop."""
+    """A log that limits repeated messages.
+
+    It writes the first few messages with the same cause, and then only a periodic count of the suppressed ones. It
+    requires a running event loop.
+    """
 
     def __init__(self, note: Callable[[Note], None]) -> None:
         self._note = note
         self._told: dict[str, _Counts] = {}
 
     def log(self, cause: str, note: Note, most: int = 1) -> None:
-        """Log a record, unless `most` records with the same cause were logged within the last minute."""
+        """Write a log record, subject to a rate limit.
+
+        The argument `most` is the maximum number of records per minute with the same `cause`.
+        """
         told = self._told.get(cause)
         if told is None:
             told = self._told[cause] = _Counts()

@@ -20,9 +20,10 @@ def open_output(path: Path) -> int:
 
 
 def reopen_output(*, worker: bool = False) -> None:
-    """Reopen the log file as standard output and standard error. Do nothing if none is set or it cannot be opened.
+    """Reopen the log file after rotation, and redirect standard output and standard error to it.
 
-    With `worker`, standard output is a pipe and is left unchanged.
+    Do nothing if no log file is configured or it cannot be opened. Set `worker` in a process whose standard output is a
+    pipe, to redirect only standard error.
     """
     path = os.environ.get(OUTPUT_VARIABLE)
     if not path:
@@ -42,7 +43,11 @@ def follow_rotation(reopen: Callable[[], None] = reopen_output) -> None:
 
 @contextlib.contextmanager
 def sighup_blocked() -> Iterator[None]:
-    """Block SIGHUP, so that a child started in this context defers the signal until it calls `follow_rotation`."""
+    """Block SIGHUP for the duration of a `with` block.
+
+    A child started in the block inherits this, so log rotation cannot kill it before it has installed its handler with
+    `follow_rotation`.
+    """
     before = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP,))
     try:
         yield

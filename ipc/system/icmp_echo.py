@@ -62,7 +62,10 @@ class EchoSocket:
         self.socket.close()
 
     def _filter_replies(self) -> None:
-        """Make a raw socket drop all ICMP types except echo replies. In both filters, a set bit drops the type."""
+        """Make a raw socket drop all ICMP types except echo replies.
+
+        In the kernel's filter mask, for both IPv4 and IPv6, a set bit means that the type is dropped.
+        """
         reply = _REPLY[self.family]
         if self.family == socket.AF_INET:
             self.socket.setsockopt(_SOL_RAW, _ICMP_FILTER, struct.pack("=I", 0xFFFFFFFF & ~(1 << reply)))

@@ -13,9 +13,10 @@ _RB_AUTOBOOT = 0x01234567
 
 
 def reboot_machine() -> str:
-    """Reboot immediately without syncing disks. Return an error message if that fails.
+    """Reboot immediately without syncing disks.
 
-    In a container, reboot(2) ends only the container, whereas /proc/sysrq-trigger would reboot the host.
+    Return an error message if that fails. This uses reboot(2) rather than /proc/sysrq-trigger, so that a node in a
+    container ends only its container and does not reboot the host.
     """
     libc = ctypes.CDLL(None, use_errno=True)
     libc.reboot(_RB_AUTOBOOT)

@@ -30,7 +30,10 @@ class Problem:
 
 
 def render(problem: Problem) -> str:
-    """Format a problem as `FILE:LINE:COLUMN: severity: text; expected …`. Editors and released nodes parse this."""
+    """Format a configuration problem as `FILE:LINE:COLUMN: severity: text; expected …`.
+
+    Keep this format, because text editors and nodes running older releases parse it.
+    """
     place = str(problem.file)
     if problem.line:
         place += f":{problem.line}"

@@ -107,7 +107,10 @@ class BlockingConnection(FramedSocket):
         super().__init__(connecting)
 
     def unreachable(self, reason: str) -> DaemonUnreachable:
-        """Return the exception that names the daemon's socket."""
+        """Return the exception to raise when the connection to the daemon is lost.
+
+        Its message includes the socket's path.
+        """
         return DaemonUnreachable(self._path, reason)
 
     def fileno(self) -> int:

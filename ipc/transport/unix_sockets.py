@@ -24,7 +24,10 @@ def read_in_pieces(transport: asyncio.BaseTransport) -> None:
 
 
 class Connection:
-    """One end of a framed stream. Frames that are sent are queued; a peer that does not read is cut off."""
+    """An asyncio connection that exchanges length-prefixed messages (frames).
+
+    Outgoing frames are queued. If the peer stops reading and the queue grows too large, the connection is closed.
+    """
 
     MAX_QUEUED_BYTES = MAX_FRAME_BYTES + 64 * MIB
 
@@ -72,7 +75,7 @@ class Connection:
             await self._writer.drain()
 
     async def receive(self) -> bytes | None:
-        """The next frame, or None when the peer is gone (or broke the framing)."""
+        """Wait for the next frame and return it. Return None if the peer has disconnected or sent an invalid frame."""
         while not self._ready:
             try:
                 data = await self._reader.read(READ_BYTES)
@@ -114,7 +117,10 @@ class Listener:
         return cls(server, bound)
 
     def set_backlog(self, count: int) -> None:
-        """Set the listen backlog. Connections are still accepted a few at a time."""
+        """Set how many pending connections the kernel queues on this socket.
+
+        This does not change how many the event loop accepts at a time.
+        """
         self._bound.listen(count)
 
     def close(self) -> None:
@@ -129,9 +135,9 @@ class Listener:
 
 
 async def serve(path: Path, handler: Handler) -> Listener:
-    """Listen on `path`, replacing a stale socket, and run `handler` for each permitted client.
+    """Listen on the Unix socket `path`, replacing a stale socket file, and run `handler` for each permitted client.
 
-    The socket's file name selects the applicable rows of the permission table.
+    The socket's file name determines which users may connect.
     """
     door = AccessPoint(path.name)
 
@@ -170,7 +176,11 @@ def _prepare_socket_path(path: Path) -> None:
 
 
 def _set_mode(path: Path, door: AccessPoint) -> int | None:
-    """Set a socket's permissions. Return the GID of haclient if it has access, to avoid repeating a slow lookup."""
+    """Set a socket's file permissions.
+
+    If the haclient group is given access, return its GID, so that the caller need not repeat the possibly slow group
+    lookup.
+    """
     group = group_id() if may_enter(ClientCategory.MEMBER, door) else None
     path.chmod(0o600 if group is None else 0o660)
     if group is not None:

@@ -49,10 +49,16 @@ class AgentClass(Protocol):
     """A resource class, such as ocf or lsb. Nothing is cached, because packages can add and remove agents."""
 
     def find(self, provider: str, /) -> Iterator[AgentName]:
-        """Yield the installed agents, including at least those of `provider`, in any order and possibly repeated."""
+        """Yield the installed agents of this class, in any order and possibly with duplicates.
+
+        `provider` is only a hint: all its agents are included, but other providers' agents may be too.
+        """
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """Return the command for an operation, or its result if no process is needed. May raise `AgentNotFound`."""
+        """Return the command that performs a resource operation.
+
+        If no process needs to run, return the operation's result directly. May raise `AgentNotFound`.
+        """
 
 
 def paths(variable: str | None) -> list[Path]:

@@ -10,7 +10,10 @@ from lrmd.messages import AgentName, Operation
 
 
 class HeartbeatClass(Scripts):
-    """Heartbeat version 1 scripts, whose arguments are the parameters named 1, 2 and so on, then the action."""
+    """The resource class for Heartbeat version 1 scripts.
+
+    A script is called with the values of the resource parameters named "1", "2" and so on, followed by the action.
+    """
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str], configuration: Path) -> None:
         """Set up the lookup of scripts in resource.d and the init script directories.

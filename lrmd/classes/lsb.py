@@ -32,7 +32,10 @@ def init_directories(environ: Mapping[str, str]) -> list[Path]:
 
 
 class Scripts:
-    """The init-style scripts in a list of directories. A script that redirects to systemd is run as its unit."""
+    """Finds and runs the init-style scripts in a list of directories.
+
+    If a script merely redirects to systemd, the corresponding systemd unit is controlled instead.
+    """
 
     def __init__(self, directories: Sequence[Path], base: Mapping[str, str], environ: Mapping[str, str]) -> None:
         """Set up the lookup of scripts in `directories`.
@@ -52,7 +55,10 @@ class Scripts:
         return self._handover(self._script(name)).hands_over
 
     def has_own_unit(self, name: str) -> bool:
-        """Return whether a script redirects to a native unit, which can be monitored without the script's `status`."""
+        """Return whether an init script redirects to a native systemd unit.
+
+        Such a service can be monitored through systemd, without the script's `status` action.
+        """
         unit = self._units.file(unit_of(name))
         return unit is not None and not unit.parent.name.startswith(GENERATED) and self.redirects_to_systemd(name)
 
@@ -126,7 +132,10 @@ class LsbClass(Scripts):
 
 
 def has_bus() -> bool:
-    """Return whether this node has a D-Bus system bus. Init scripts can reach systemd without one."""
+    """Return whether this node has a D-Bus system bus.
+
+    Init scripts that redirect to systemd still work on a node that has none.
+    """
     return BUS.exists()
 
 

@@ -63,7 +63,10 @@ class SystemdClass:
         self.directories = [*paths(given), *usual]
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Yield the units that can be started. Services have no suffix, and templates end with `@`."""
+        """Yield the names of the systemd units that can be started.
+
+        The `.service` suffix is omitted, and template names end with `@`.
+        """
         seen: set[str] = set()
         for directory in self.directories:
             for path in entries(directory):

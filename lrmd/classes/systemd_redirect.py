@@ -49,7 +49,11 @@ _DEPTH = 2
 
 
 class SystemdRedirect(NamedTuple):
-    """Describes whether an init script consults systemd and whether it redirects to it."""
+    """How an init script interacts with systemd.
+
+    `asks` means that it checks its systemd unit and does nothing if the unit is masked. `hands_over` means that it lets
+    systemd perform its actions.
+    """
 
     asks: bool
     """Whether the script sources one of the libraries, and so does nothing if its unit is masked."""

@@ -28,10 +28,12 @@ class NotExecuted(Exception):
 
 
 def is_shielded(first: ContainerInit) -> bool:
-    """Return whether the container cannot tamper with this process, so that `spawn` can safely start agents with vfork.
+    """Return whether this host process is safe from tampering by a container, so that it may start agents there with
+    vfork.
 
-    Call this before entering the container. CAP_SYS_PTRACE is harmless if the container has its own user namespace,
-    because it then grants no access to a process whose memory belongs to the host.
+    The container must have its own PID namespace, and the Python executable must be on a read-only mount. The container
+    must also lack CAP_SYS_PTRACE, unless it has its own user namespace, where that capability gives no access to host
+    processes. Call this before entering the container.
     """
     status = first.status()
     held = int(status["CapBnd"][0], 16) | int(status["CapPrm"][0], 16) | int(status["CapInh"][0], 16)
@@ -50,9 +52,10 @@ def spawn(words: list[str], environment: dict[str, str]) -> int:
 
 
 def exec_agent(words: list[str], environment: dict[str, str], interpreter: os.stat_result) -> NoReturn:
-    """Execute the agent in a forked child through the image's shell. Raise `NotExecuted` on failure.
+    """Replace this forked process with an agent, run through the container image's shell.
 
-    The shell must be an ELF binary other than `interpreter`, the host's Python.
+    For security, that shell must be an ELF binary, and must not be a link to the host's Python (`interpreter`). Raise
+    `NotExecuted` on failure.
     """
     try:
         signal.pthread_sigmask(signal.SIG_SETMASK, ())

@@ -47,7 +47,10 @@ class ToolAnswer(NamedTuple):
 
 
 def read_request(data: bytes) -> ToolRequest:
-    """Parse a request from a container. Raise `ValueError` if it is invalid."""
+    """Parse a container's request to run a cluster command-line tool on the host.
+
+    Raise `ValueError` if it is invalid.
+    """
     if len(data) > REQUEST_BYTES:
         raise ValueError(f"the arguments and input are longer than {REQUEST_BYTES} bytes")
     *head, rest = data.split(b"\0", len(VARIABLES) + 2)
@@ -71,7 +74,10 @@ class ToolCalls:
     """Runs cluster command-line tools on behalf of one container, from construction until `close`."""
 
     def __init__(self, directory: Path, run: Callable[[ToolRequest], Awaitable[ToolAnswer]]) -> None:
-        """Start listening on the directory's request pipe. Raise `OSError` on failure."""
+        """Start listening for a container's requests to run cluster tools.
+
+        They arrive on a named pipe in `directory`. Raise `OSError` on failure.
+        """
         self._calls = directory / CALLS
         self._run = run
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -83,7 +89,10 @@ class ToolCalls:
         self._loop.add_reader(self._ask, self._asked)
 
     def close(self) -> None:
-        """Stop listening, and cancel pending calls without a reply."""
+        """Stop accepting the container's requests to run cluster tools.
+
+        Requests in progress are cancelled and get no reply.
+        """
         self._loop.remove_reader(self._ask)
         os.close(self._ask)
         for task in self._tasks.values():

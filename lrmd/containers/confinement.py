@@ -31,9 +31,10 @@ def owner(first: ContainerInit) -> tuple[int, int]:
 
 
 def confine_like(first: ContainerInit, filters: Sequence[bytes]) -> None:
-    """Confine this process like the container's init. Raise `OSError` on failure.
+    """Apply the same namespaces and security restrictions to this process as the container's init process has.
 
-    Children forked afterwards are inside the container and never have more privileges than its init.
+    Children forked afterwards run inside the container, with no more privileges than that init process. Raise `OSError`
+    on failure.
     """
     others = (name for name in _SPACES if not first.shares(name))
     spaces = {name: os.open(f"ns/{name}", os.O_RDONLY, dir_fd=first.files) for name in others}
@@ -82,9 +83,10 @@ def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
 
 
 def _copy_limits(first: ContainerInit) -> None:
-    """Copy the init process's resource limits and OOM score, skipping any that the executor may not raise.
+    """Apply the resource limits and OOM score of a container's init process to this process.
 
-    The limits of another user's process are available only as text.
+    Skip any value that this process is not permitted to set. The limits are parsed from /proc, which is the only way to
+    read them for another user's process.
     """
     for kind, line in zip(_LIMITS, first.read("limits").splitlines()[1:], strict=False):
         soft, hard = (resource.RLIM_INFINITY if each == "unlimited" else int(each) for each in line[26:].split()[:2])

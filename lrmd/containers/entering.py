@@ -33,10 +33,10 @@ _STATE_DIRECTORIES = ("/run/resource-agents", "/dev/shm/resource-agents")
 
 
 def serve(worker: socket.socket) -> NoReturn:
-    """Run agents inside a container, as the worker process requests them, until this forked process exits.
+    """Serve the worker process's requests to run agents inside a container, until this forked process exits.
 
-    Each call's arguments are the container, its mounted directory, the cache file and identity (if known) of its init
-    process, PROVIDER/TYPE, and the action.
+    Each request gives the container's name, the host directory mounted in it, the file that caches details of its init
+    process, that process's identity if known, the agent as PROVIDER/TYPE, and the action.
     """
     try:
         process = _ContainerRunner(worker)
@@ -178,7 +178,11 @@ class _ContainerRunner:
 
 
 def _environment(first: ContainerInit) -> dict[str, str]:
-    """Return the container's environment with the tools in PATH. No log file is set, so agents log to stderr."""
+    """Return the environment for agents in a container: the container's own, with the cluster's command-line tools
+    added to PATH.
+
+    No log file is set, so agents log to stderr.
+    """
     pairs = (each.partition("=") for each in first.read("environ").split("\0"))
     environment = {name: value for name, equals, value in pairs if name and equals}
     path = dict.fromkeys(f"{TOOLS_INSIDE}:{environment.get('PATH', '')}:{SYSTEM_PATH}".split(":"))
@@ -203,7 +207,10 @@ def _end_as(status: int) -> NoReturn:
 
 
 def _end(code: int, reason: str) -> NoReturn:
-    """Exit with an OCF code and exit reason. The process may be partly confined, so it cannot be reused."""
+    """Report an exit reason and terminate this process with an OCF exit code.
+
+    The process cannot be reused for another agent call, because it may have entered the container only partly.
+    """
     with contextlib.suppress(OSError):
         os.write(2, os.fsencode(f"{EXIT_REASON_PREFIX}{reason}\n") if reason else b"")
     os._exit(code)

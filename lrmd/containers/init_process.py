@@ -20,7 +20,7 @@ class ContainerInit:
     """A handle on a container's init process that is safe against pid reuse."""
 
     def __init__(self, pid: int) -> None:
-        """Open the process. Raise `OSError` if it does not exist."""
+        """Open a handle on the container init process with this pid. Raise `OSError` if the process does not exist."""
         self.pid = pid
         self.ends = os.pidfd_open(pid)
         """A pidfd that becomes readable when the process exits."""
@@ -40,7 +40,11 @@ class ContainerInit:
                 os.close(descriptor)
 
     def close_files(self) -> None:
-        """Close the /proc/PID descriptor, which gives access to the host's /proc. Only liveness checks still work."""
+        """Close the descriptor of the init process's /proc directory, so that a container cannot use it to reach the
+        host's /proc.
+
+        Afterwards this object can only check whether the process is alive.
+        """
         os.close(self.files)
         self.files = -1
 
@@ -55,14 +59,20 @@ class ContainerInit:
         return {name: values.split() for name, _, values in lines}
 
     def shares(self, space: str) -> bool:
-        """Return whether init shares this kind of namespace with the caller, or the kernel does not support
-        the kind.
+        """Return whether the container's init process is in the same namespace as this process, for the namespace type
+        `space`, such as "pid".
+
+        Also return True if the kernel does not support that type.
         """
         ours = f"/proc/self/ns/{space}"
         return not os.path.exists(ours) or os.readlink(f"ns/{space}", dir_fd=self.files) == os.readlink(ours)
 
     def is_alive(self) -> bool:
-        """Return False as soon as init starts to exit. The exit completes only when the container is empty."""
+        """Return whether the container's init process is still running.
+
+        It counts as dead as soon as it begins to exit, even though the exit completes only after all other processes in
+        the container have ended.
+        """
         try:
             return os.pread(self._memory, 2, 0) != b"0 "  # An exiting process releases its memory first.
         except ProcessLookupError:
@@ -109,7 +119,11 @@ def find(container: str, note: Path, environment: Mapping[str, str]) -> Containe
 
 
 def _query_runtime(container: str, environment: Mapping[str, str]) -> int:
-    """Return the pid of a container's init, or 0. The runtime is taken from the name, BUNDLE-RUNTIME-NUMBER."""
+    """Ask the container runtime for the pid of a container's init process.
+
+    Return 0 if the container is not running. The runtime, such as podman, is taken from the container's name, which has
+    the form BUNDLE-RUNTIME-NUMBER.
+    """
     runtime = container.rpartition("-")[0].rpartition("-")[2]
     if runtime not in RUNTIMES:
         raise ContainerStateUnknown(f"{container} is not a {' or '.join(RUNTIMES)} container")

@@ -42,7 +42,11 @@ def metadata_key(operation: Operation) -> AgentName:
 
 
 class HostedContainers:
-    """Maintains each container's mounted directory, serves its tool calls, and watches its init process."""
+    """Supports the bundle containers on this node.
+
+    For each one, it maintains the host directory mounted in the container, runs cluster tools at the container's
+    request, and detects when the container dies.
+    """
 
     def __init__(
         self,
@@ -72,7 +76,9 @@ class HostedContainers:
         self._run_ids = count(TOOL_RUNS.start)
 
     def resume(self, active: Collection[str]) -> None:
-        """Resume serving the containers that a previous executor started."""
+        """After an executor restart, resume handling cluster tool requests from the bundle containers that are still
+        running.
+        """
         for each in entries(self._root):
             with contextlib.suppress(OSError):  # The container's tools then report that the host does not answer.
                 self._open(each.name)
@@ -80,7 +86,11 @@ class HostedContainers:
         self.set_active(active)
 
     def with_mounts(self, operation: Operation) -> Operation:
-        """Prepare the mounts for the start of a bundle's container. Return any other operation unchanged."""
+        """If `operation` starts a bundle's container, prepare the host directories to mount in it, and return the
+        operation adjusted to use them.
+
+        Return any other operation unchanged.
+        """
         if operation.action != "start" or operation.agent.type not in RUNTIMES or not is_name(operation.resource):
             return operation
         name, options = operation.resource, operation.parameters.get(_OPTIONS, "")
@@ -141,14 +151,14 @@ class HostedContainers:
         self._active = [name for name in self._calls if name in active]
 
     def tool_ended(self, end: ProcessEnd) -> None:
-        """Deliver a finished tool's result to its caller in the container."""
+        """Send the result of a cluster command-line tool back to the process in the container that requested it."""
         if end.signal:
             self.tool_lost(end.run_id, f"killed by signal {end.signal}")
         else:
             self._answer(end.run_id, ToolAnswer(end.exit_code, end.output, end.errors))
 
     def tool_lost(self, run_id: int, reason: str) -> None:
-        """Report a failure to the caller of a tool that produced no exit code."""
+        """Tell a process in a container that the cluster tool it requested has failed without an exit code."""
         self._answer(run_id, _failure(reason))
 
     def _answer(self, run_id: int, answer: ToolAnswer) -> None:
@@ -161,7 +171,10 @@ class HostedContainers:
             self._calls[container] = ToolCalls(self._root / container, partial(self._run_tool, container))
 
     def _node(self, container: str) -> str:
-        """Return a container's bundle node name, or an empty string before its first operation."""
+        """Return the name of the bundle node that a container provides.
+
+        Return "" if no operation has run in the container yet.
+        """
         if container not in self._nodes:
             with contextlib.suppress(FileNotFoundError):
                 self._nodes[container] = (self._root / container / shared_tool_directory.NODE).read_text()

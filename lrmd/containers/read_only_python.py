@@ -23,7 +23,8 @@ _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _READ_ONLY = -100, 0x1000, 1, 1
 
 @contextmanager
 def read_only_python() -> Iterator[str]:
-    """Yield a path to the Python interpreter on a read-only mount.
+    """Yield a path that reaches the Python interpreter through a read-only mount, so that a container cannot overwrite
+    it.
 
     Yield the normal path if no container runtime is installed or the mount fails.
     """

@@ -48,10 +48,11 @@ def unfiltered_marker(init_cache: Path) -> Path:
 
 
 def read_filters(first: ContainerInit, kept: Path) -> list[bytes]:
-    """Return the init process's seccomp filters, oldest first, using the cache file `kept`.
+    """Return the seccomp filters of a container's init process, oldest first.
 
-    The list is empty if the host does not allow reading filters. Any failure that the container itself can cause, such
-    as by attaching its own tracer, raises `OSError` so that it cannot bypass the filters.
+    They are cached in the file `kept`. If the host does not allow reading filters, return an empty list, and agents
+    then run unfiltered. Raise `OSError` instead for any failure that the container could provoke, such as by attaching
+    its own tracer. The container must not be able to escape its filters that way.
     """
     if not has_filters(first) or _is_barred():
         return []
@@ -76,7 +77,10 @@ def install(filters: Sequence[bytes]) -> None:
 
 
 def _is_barred() -> bool:
-    """Return whether filters cannot be read because this process has one itself or Yama disables ptrace."""
+    """Return whether this process is unable to read other processes' seccomp filters.
+
+    That is so if it runs under a seccomp filter itself, or if the Yama security module disables ptrace.
+    """
     scope = Path("/proc/sys/kernel/yama/ptrace_scope")
     is_filtered = _libc.prctl(_GET_SECCOMP, 0, None, 0, 0) != 0
     return is_filtered or (scope.exists() and scope.read_text().strip() == _NO_DEBUGGERS)

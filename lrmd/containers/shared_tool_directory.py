@@ -52,7 +52,10 @@ while read -r nothing <>{INSIDE}/never; do :; done
 
 
 def provide(directory: Path) -> None:
-    """Create or update a container's directory, preserving the mount and pipes of a running container."""
+    """Create or update the host directory through which a container calls the cluster's tools.
+
+    The directory and its named pipes are kept if they exist, because a running container may be using them.
+    """
     directory.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     for place, mode in ((".", 0o755), ("bin", 0o755), ("ocf", 0o755), (CALLS, 0o711)):
         (directory / place).mkdir(exist_ok=True)

@@ -77,9 +77,10 @@ class Systemd:
         return str(self._get(path, _UNIT, "SourcePath"))
 
     def parts(self, path: str, unit: str) -> list[str]:
-        """Return the dependent units of an umbrella service, which groups other units and itself only runs `true`.
+        """If a systemd service exists only to group other units, and itself just runs `true`, return the units that it
+        groups.
 
-        The result is empty for any other unit.
+        For any other unit, the result is empty.
         """
         if not unit.endswith(".service"):
             return []
@@ -89,8 +90,9 @@ class Systemd:
         return sorted({*self._names(path, "ConsistsOf"), *self._names(path, "BoundBy")})
 
     def persistent_parts(self, path: str, parts: Iterable[str]) -> list[str]:
-        """Return the units in `parts` that start together with their umbrella (grouping) unit and should stay
-        active.
+        """Filter `parts`, the units that a systemd service groups.
+
+        Return those that start together with that service and are expected to stay active.
         """
         started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
         return [each for each in parts if each in started and not self._ends_by_itself(each)]

@@ -46,10 +46,11 @@ def is_ours(unit: str) -> bool:
 
 
 def provide_for_found(unit: str) -> None:
-    """Write the drop-in for a unit that was started outside the cluster. Raise `OSError` on failure.
+    """Write the cluster's drop-in for a systemd unit that was started outside the cluster.
 
-    The cluster may only be monitoring the unit, so `Restart=` is left unchanged unless Pacemaker had already disabled
-    it.
+    The drop-in sets the unit's shutdown order. It does not disable `Restart=`, because the cluster may only be
+    monitoring the unit. If a drop-in left by Pacemaker has already disabled it, it stays disabled. Raise `OSError` on
+    failure.
     """
     if is_there(unit):
         provide(unit)
@@ -63,10 +64,11 @@ def remove(unit: str) -> None:
 
 
 def record_units(name: str, units: Sequence[str]) -> None:
-    """Record which systemd units were started through `name`, which is an alias or a unit that groups other units.
+    """Record which systemd units were started when the cluster started `name`, which is an alias or a unit that groups
+    other units.
 
-    An empty list deletes the record. The units must be stopped later, even if `systemctl disable` has removed the alias
-    or masking has hidden the dependencies.
+    The record lets the cluster stop them later, even if the alias has since been removed or the grouping unit masked.
+    An empty list deletes the record.
     """
     path = path_of(name).with_name(_NOTE)
     if units and list(units) != [name]:
@@ -86,7 +88,10 @@ def units() -> list[str]:
 
 
 def is_there(unit: str) -> bool:
-    """Whether the cluster has started this unit, or found it running, and not stopped it."""
+    """Return whether a systemd unit has the cluster's drop-in.
+
+    The drop-in exists from when the cluster starts the unit, or finds it running, until the cluster stops it.
+    """
     return os.path.exists(path_of(unit))  # Unlike Path.exists, this accepts overlong names.
 
 

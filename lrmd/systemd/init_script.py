@@ -39,7 +39,10 @@ def query_status(script: str, *, is_masked: bool) -> ScriptStatus:
 
 
 def stop(script: str, *, is_masked: bool) -> bool:
-    """Run a script's `stop` action for processes outside its unit, and return whether it succeeded."""
+    """Run an init script's `stop` action, to end service processes that run outside the systemd unit.
+
+    Return whether it succeeded.
+    """
     return _run(script, "stop", is_masked)[0] == 0
 
 

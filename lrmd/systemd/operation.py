@@ -47,7 +47,9 @@ class _TimedOut(BaseException):
 
 @dataclass(frozen=True, slots=True)
 class _Service:
-    """The unit, dependent units and init script to which a resource's name currently resolves."""
+    """What a resource's service name currently refers to: a systemd unit, any units that it groups, and any
+    corresponding init script.
+    """
 
     unit: str
     """The unit's primary name, with aliases resolved."""
@@ -73,7 +75,10 @@ class _Service:
 
 
 class _Operation:
-    """One operation on a unit. If the bus becomes unavailable, the operation resumes when it returns."""
+    """One resource operation on a systemd unit.
+
+    If D-Bus becomes unavailable, the operation waits and continues once D-Bus is back.
+    """
 
     def __init__(self, name: str, script: str) -> None:
         self._name = name
@@ -197,7 +202,10 @@ class _Operation:
         return parts_started(self._states(systemd, service.needed))
 
     def _confirmed(self, systemd: Systemd, service: _Service) -> UnitVerdict:
-        """Wait until the init script also reports the service as running. A daemon may write its pid file late."""
+        """After systemd has started a unit, wait until the init script's `status` also reports the service as running.
+
+        This can take longer, because a daemon may write its pid file late.
+        """
         ended_at = time.monotonic()
         while True:
             state = self._state(systemd, service)

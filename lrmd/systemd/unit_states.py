@@ -104,7 +104,10 @@ def stopped(state: UnitState) -> UnitVerdict | None:
 
 
 def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
-    """Return an umbrella unit's monitor result from its dependent units, or None while any is changing state."""
+    """Return the monitor result for a systemd unit that only groups other units, based on the states of those units.
+
+    Return None while any of them is changing state.
+    """
     if any(state.is_changing for state in parts.values()):
         return None
     down = _down(parts)
@@ -117,7 +120,10 @@ def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
 
 
 def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
-    """Return an umbrella unit's start result from its dependent units, or None while any is in progress."""
+    """Return the start result for a systemd unit that only groups other units, based on the states of those units.
+
+    Return None while any of them is still starting.
+    """
     if any(state.has_job or state.is_changing for state in parts.values()):
         return None
     reasons = [f"{unit}: {_why_not_started(state, '')}" for unit, state in _down(parts).items()]
@@ -125,7 +131,10 @@ def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
 
 
 def by_script(state: UnitState, script: str, said: ScriptStatus) -> UnitVerdict | None:
-    """Return the monitor result if the init script's status contradicts the unit's state, or else None."""
+    """Check whether an init script's `status` contradicts the state of its systemd unit.
+
+    If so, return the monitor result to report instead. Otherwise return None.
+    """
     if not state.is_running:
         return UnitVerdict(Exit.OK) if said is ScriptStatus.RUNS else None
     if said is ScriptStatus.STOPPED or (said is ScriptStatus.REMOVED and state.is_empty):
@@ -135,9 +144,9 @@ def by_script(state: UnitState, script: str, said: ScriptStatus) -> UnitVerdict 
 
 
 def _down(parts: Mapping[str, UnitState]) -> dict[str, UnitState]:
-    """Return the units in `parts` that should be running but are not.
+    """Return the systemd units in `parts` that should be running but are not.
 
-    Units whose systemd start conditions are not met are ignored, unless that is true of all the units.
+    A unit that systemd skipped because of an unmet start condition does not count, unless all the units were skipped.
     """
     needed = {unit: state for unit, state in parts.items() if state.is_condition_met} or parts
     return {unit: state for unit, state in needed.items() if not state.is_running}

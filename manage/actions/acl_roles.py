@@ -61,7 +61,10 @@ def remove_user_acl(copy: WorkingCopy, user: str) -> None:
 
 
 def role_of(document: Document, subject: Subject) -> str:
-    """Return the predefined role that matches a user's ACLs, `nothing` for no ACLs, or `own` for custom ones."""
+    """Return the name of the predefined role that matches a user's ACLs.
+
+    Return "nothing" if the user has no ACLs, or "own" if they match no predefined role.
+    """
     found = set(permissions_of(document, subject))
     if not found:
         return NOTHING

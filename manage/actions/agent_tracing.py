@@ -18,9 +18,10 @@ _SET, _SWITCH, _PLACE = "instance_attributes", "trace_ra", "trace_dir"
 
 
 def trace(copy: WorkingCopy, name: str, operation: str = "", interval: str = "", directory: str = "") -> list[str]:
-    """Enable tracing for all operations of a resource, or for the named one, which is added if necessary.
+    """Enable agent tracing for all operations of a resource, or only for `operation` if it is given.
 
-    Return the names of the traced operations. Raises ActionError.
+    If that operation is not configured, add it to the resource. Return the names of the traced operations. Raises
+    ActionError.
     """
     traced: list[str] = []
     for primitive in _primitives(copy, name):

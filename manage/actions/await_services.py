@@ -56,9 +56,10 @@ def down_resources(document: Document) -> list[DownResource]:
 def await_services(
     backend: Backend, on_progress: Callable[[PendingActions | OperationFailed], None], limit_s: float
 ) -> list[DownResource]:
-    """Return the resources that remain down. Raises ActionError if the cluster does not become idle in time.
+    """Wait for the resources to start and be promoted, and return those that remain down.
 
-    An idle cluster is not enough, because many agents request a promotion only in a later monitor.
+    The wait can continue after the cluster becomes idle, because many agents request promotion only in a later monitor.
+    Raise ActionError if the cluster does not become idle within `limit_s`.
     """
     deadline = time.monotonic() + limit_s
     while True:

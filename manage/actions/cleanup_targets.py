@@ -33,9 +33,10 @@ def check_resource(copy: WorkingCopy, name: str) -> None:
 
 
 def cleanup_scope(copy: WorkingCopy, name: str) -> str:
-    """Return the outermost group or clone of a resource, which an unforced cleanup covers as in Pacemaker.
+    """Return the resource to clean up when the user names `name`: the outermost group or clone that contains it.
 
-    One member's failure is often caused by another member. A cleanup does not extend to an enclosing bundle.
+    Pacemaker does the same unless --force is given, because one member's failure is often caused by another member. The
+    cleanup is never widened to an enclosing bundle.
     """
     element = copy.find(base_name(name))
     while element is not None and (parent := parent_of(element)) is not None and parent.tag in _PARENT_TAGS:
@@ -44,9 +45,10 @@ def cleanup_scope(copy: WorkingCopy, name: str) -> str:
 
 
 def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone: bool) -> tuple[str, Done]:
-    """Clean up the group or clone that contains a resource, or only the resource itself if ACLs deny that.
+    """Clean up the group or clone that contains a resource.
 
-    The callback `ask` sends the cleanup request. Return the name that was cleaned up and the reply. Raises ClientError.
+    If the user's ACLs do not permit that, clean up only the resource itself. The callback `ask` sends the cleanup
+    request to the controller. Return the name that was cleaned up and the controller's reply. Raises ClientError.
     """
     whole = name if alone else cleanup_scope(copy, name)
     try:

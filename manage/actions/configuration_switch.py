@@ -40,7 +40,7 @@ class Removals(Struct, frozen=True):
 
 
 def removals_of(change: WorkingCopy) -> Removals:
-    """Return the possibly active resources that a working copy removes."""
+    """Return the resources that a pending configuration change would delete although they may still be running."""
     before, after = (
         {each.get("id") for each in root.iter("primitive", "bundle")}
         for root in (configuration_in(change.base), change.root)
@@ -84,7 +84,10 @@ def with_stopped(cib: Element, resources: list[str]) -> WorkingCopy:
 
 
 def try_change(backend: Backend, change: WorkingCopy, *, force: bool) -> None:
-    """Raise the BackendError that writing a change would cause, such as missing quorum or permission."""
+    """Check that a configuration change could be written, without applying it.
+
+    Raise BackendError if it would be rejected, for example for lack of quorum or permission.
+    """
     backend.try_writes([Write((_patch(change.base, change.cib),), force)])
 
 
@@ -95,10 +98,11 @@ def switch_configuration(
     *,
     force: bool,
 ) -> WorkingCopy | None:
-    """Write the change that `prepare` computes from the current CIB, and return it. Raises Failure or Conflict.
+    """Compute a configuration change by calling `prepare` with the current CIB, commit it, and return it.
 
-    `prepare` is called again whenever the configuration has changed in the meantime. If `await_stop` is given, removed
-    resources are stopped first, and it must wait for the cluster. A failure restores their target roles.
+    If someone else changes the configuration first, `prepare` is called again. To stop resources before the change
+    deletes them, pass `await_stop`, a callback that waits until they have stopped. If the change then fails, their
+    target roles are restored. Raises Failure or Conflict.
     """
     restart: WorkingCopy | None = None
     try:
@@ -139,7 +143,11 @@ def _restore_target_roles(backend: Backend, restart: WorkingCopy, *, force: bool
 
 
 def _write_if_current(backend: Backend, current: Element, wanted: Element, *, force: bool) -> bool:
-    """Write the configuration of `wanted` unless the epoch of `current` is outdated. Return whether it was written."""
+    """Write the configuration in `wanted` to the CIB, provided that nobody has changed the configuration since
+    `current` was read.
+
+    Return whether it was written.
+    """
     tests = "".join(f"[@{name}='{value}']" for name in ("admin_epoch", "epoch") if (value := current.get(name)))
     # A query that matches nothing aborts its transaction. Versions in the patch would also reject status updates.
     guard = Request("query", xpath=f"/cib{tests}", no_children=True)

@@ -38,10 +38,10 @@ def set_property(backend: Backend, name: str, value: str, force: bool = False) -
 def edit(
     backend: Backend, change: Callable[[WorkingCopy], Result], force: bool = False, *, with_status: bool = True
 ) -> Result:
-    """Apply `change` to a fresh working copy and commit the result as one patch.
+    """Read the configuration, modify it with the callback `change`, and commit the result atomically.
 
-    If a concurrent writer changed the same objects, start again, because scripts often set many options in parallel.
-    Raises BackendError, ActionError or LanguageError without changing anything.
+    If another client has changed the same objects in the meantime, retry from the start, because scripts often set many
+    options in parallel. On error, change nothing and raise BackendError, ActionError or LanguageError.
     """
     attempts = ATTEMPTS
     while True:

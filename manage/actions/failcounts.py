@@ -75,7 +75,11 @@ def _delete_failure_attributes(backend: Backend, node: str, name: str) -> None:
 
 
 def delete_failcount(backend: Backend, resource: str, node: str, operation: str = "", interval_ms: int = -1) -> None:
-    """Clear fail counts. A live cluster runs a cleanup; in a file or dry run, the attributes are removed."""
+    """Clear a resource's fail counts.
+
+    On a live cluster, this runs a resource cleanup. For a CIB file or a dry run, it only deletes the fail count
+    attributes.
+    """
     if backend.live and not backend.is_dry_run:
         try:
             backend.client().cleanup(resource, node, operation, interval_ms)

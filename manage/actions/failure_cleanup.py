@@ -36,9 +36,10 @@ def clean_up_failures(backend: Backend, resource: str, node: str = "") -> None:
 
 
 def clean_up_new_start_failures(backend: Backend, earlier: Element) -> None:
-    """Clear the failures that prevent a start and have occurred since the CIB `earlier`. Raises BackendError.
+    """Clean up the failures that keep resources from starting, but only those that have occurred since the CIB snapshot
+    `earlier`.
 
-    A failed stop stays, because the resource may still be active.
+    Failed stops are not cleaned up, because the resource may still be active. Raises BackendError.
     """
     known = {(each.node, each.key, each.call) for each in read_status(Document(earlier)).failures}
     status = read_status(backend.parsed())

@@ -65,7 +65,9 @@ def _machines(root: Path) -> Iterator[SuitableAgent]:
 
 
 def _disks(root: Path) -> Iterator[SuitableAgent]:
-    """Suggest SBD for each whole disk on iSCSI, Fibre Channel or a SAS expander, since it may be shared."""
+    """Suggest SBD fencing for each disk that may be shared between nodes, meaning a whole disk attached through iSCSI,
+    Fibre Channel or a SAS expander.
+    """
     try:
         names = sorted(each.name for each in (root / "dev/disk/by-path").iterdir())
     except OSError:

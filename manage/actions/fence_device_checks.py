@@ -28,7 +28,10 @@ _REQUESTS_PER_REBOOT = 5
 
 
 class WatchdogAnswer(Struct, frozen=True):
-    """Whether a node's watchdog would fence it. `ok` is None if that could not be checked."""
+    """The result of checking whether a node's watchdog can fence that node.
+
+    `ok` is None if the check could not be made.
+    """
 
     ok: bool | None
     text: str
@@ -61,7 +64,7 @@ class FencingTest(Struct, frozen=True):
 
     @property
     def device_problems(self) -> list[str]:
-        """One message for each device problem, whichever members detected it."""
+        """One message for each fence device problem. A problem that several members detected is listed only once."""
         return [trouble.sentence for trouble in device_troubles(self.answers)]
 
     @property
@@ -89,10 +92,11 @@ class FencingTest(Struct, frozen=True):
 def check_all_devices(
     backend: Backend, on_progress: Callable[[str], None] = lambda member: None, *, last: bool = False
 ) -> FencingTest:
-    """Test the fence devices from one member at a time, because most devices allow only one session.
+    """Test all fence devices from every member.
 
-    The callback receives each member's name. With `last`, return the stored results instead of contacting the devices.
-    Raises BackendError, and Failure if the cluster has neither a device nor watchdog fencing.
+    Members take turns, because most devices allow only one session. `on_progress` is called with each member's name.
+    With `last`, return the stored results of the previous test instead. Raises BackendError, or Failure if the cluster
+    has neither a fence device nor watchdog fencing.
     """
     client = backend.client()
     document = backend.parsed()

@@ -18,10 +18,10 @@ from stonith.events import AgentRan
 
 
 def query_devices(backend: Backend, question: Question, name: str, timeout_ms: int = 0) -> DevicesQueried:
-    """Send a query about fence devices to the fencer, and return its answer. Raises ClientError and BackendError.
+    """Send a query about fence devices to the cluster's fencer, and return its answer.
 
-    The query runs in this process instead, with the caller's own permissions, if the CIB is a file, the controller is
-    too old to support the query, or the user may only read the configuration.
+    In three cases the query runs in this process instead, with the caller's own permissions: the CIB is a file, the
+    controller is too old to support the query, or the user has only read access. Raises ClientError or BackendError.
     """
     if backend.live:
         try:

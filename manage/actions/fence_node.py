@@ -74,7 +74,10 @@ def fence_now(backend: Backend, target: str, wait_until_idle: Callable[[], None]
 
 
 def _wait_for_another_view(client: Client, view: int) -> None:
-    """Wait for a membership change. Until then, the cluster appears idle because recovery has not begun."""
+    """After fencing a node, wait until the cluster membership changes.
+
+    Recovery begins only then, so a check for an idle cluster would otherwise succeed too early.
+    """
     until = time.monotonic() + _NOTICED_S
     while client.state().view == view and time.monotonic() < until:
         time.sleep(_POLL_S)

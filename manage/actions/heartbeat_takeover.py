@@ -30,9 +30,9 @@ class Placed(Struct, frozen=True):
     home: str
 
     def belongs_to(self, share: Share) -> bool:
-        """Return whether the resource is in the Heartbeat category `share`: all, local or foreign.
+        """Return whether the resource belongs to the classic Heartbeat category `share`: "all", "local" or "foreign".
 
-        A resource is local if its current node is its preferred node.
+        A resource is local if it runs on its preferred node, and foreign otherwise.
         """
         return share == "all" or (self.node == self.home) == (share == "local")
 

@@ -29,7 +29,9 @@ _ROUND_MS = 50
 
 
 class Proposal(Struct, frozen=True):
-    """The shortest deadtime that the measurements show to be safe, with the limiting factor."""
+    """A recommended deadtime: the shortest that the latency measurements show to be safe, and the reason why it cannot
+    be shorter.
+    """
 
     deadtime_ms: int
     why: str
@@ -52,9 +54,10 @@ def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
 
 
 def measure(client: Client, *, on: bool) -> None:
-    """Start measuring pauses and round-trip times on all members or, if `on` is false, discard the measurements.
+    """Start measuring daemon stalls and network round-trip times on all members.
 
-    Call `times_of` first. Raises ClientError.
+    If `on` is false, stop measuring and discard the results. Older releases do not support this request, so first call
+    `times_of`, which fails if any member is too old. Raises ClientError.
     """
     _require_success(client.change_files(MeasureTimes(on)))
 
@@ -73,7 +76,10 @@ def missing_ms(nodes: Mapping[str, TimesNow]) -> int:
 
 
 def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
-    """Recommend a deadtime from the measurements so far. `missing_ms` reports whether they are sufficient."""
+    """Recommend a deadtime from the latency measurements taken so far.
+
+    This does not check that the nodes have measured for long enough; use `missing_ms` for that.
+    """
     floors = [Proposal(DEADTIME_MS_MIN, "the recommended minimum deadtime for any cluster")]
     floors.append(
         Proposal(
@@ -99,7 +105,10 @@ def keepalive_for(deadtime_ms: int) -> int:
 
 
 def set_times(client: Client, nodes: Mapping[str, TimesNow], deadtime_ms: int) -> None:
-    """Set deadtime and keepalive on all members. `nodes` is the result of `times_of`. Raises ClientError."""
+    """Set deadtime, and a matching keepalive interval, on all members.
+
+    `nodes` holds each member's current timing data, as returned by `times_of`. Raises ClientError.
+    """
     wanted = SetTimes(keepalive_for(deadtime_ms), deadtime_ms)
     between = SetTimes(
         min(wanted.keepalive_ms, *(times.keepalive_ms for times in nodes.values())),

@@ -20,7 +20,10 @@ RETRY_ADVICE = "the nodes can still communicate. Fix the problem and run the com
 
 
 def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str, ...]:
-    """Rotate the key on all members. Return the offline nodes, which have only the old key. Raises ClientError."""
+    """Replace the cluster's authentication key on all members.
+
+    Return the offline nodes, which did not receive the new key. Raises ClientError.
+    """
     members = _keys(client.change_files(None, trial=True))
     number = free_number(members.values())
     if number is None:
@@ -52,7 +55,9 @@ def free_number(members: Iterable[Keys]) -> int | None:
 
 
 def _drop_unused(client: Client, members: dict[str, Keys]) -> None:
-    """Remove the keys that interrupted rotations left behind, to free their numbers."""
+    """Remove the unused keys that interrupted key rotations left in authkeys, so that their key numbers can be used
+    again.
+    """
     sealing = next(iter(members.values())).sealing
     _require_success(client.change_files(SealWith(sealing)))
     _require_success(client.change_files(DropKeys(sealing)))
@@ -64,7 +69,11 @@ def _keys(answer: FilesChanged) -> dict[str, Keys]:
 
 
 def _require_success(answer: FilesChanged) -> tuple[str, ...]:
-    """Raise ClientError if the change failed on any member. Otherwise return the offline nodes."""
+    """Check the members' replies to a change of authkeys.
+
+    Raise ClientError if the change failed on any member. Otherwise return the nodes that missed it because they are
+    offline.
+    """
     if answer.problems:
         raise ClientError(exit_codes.ERROR, f"key rotation failed on some nodes, but {RETRY_ADVICE}", answer.problems)
     return answer.off

@@ -127,10 +127,11 @@ def finish_move(
     left: str = "",
     force: bool = False,
 ) -> Relocated:
-    """Wait for a resource move to finish, then remove the move's constraint unless that would interrupt a resource.
+    """Wait for a resource move to finish, then remove the location constraint that caused it.
 
-    `node` is the destination and `left` is the node to leave. If a ban is still needed, it is replaced by a preference
-    for the new node, so that a two-node cluster can still fail over. Raises ActionError and the errors of `edit`.
+    Keep the constraint if its removal would interrupt a resource. If the constraint to keep is a ban, replace it with a
+    preference for the new node, so that a two-node cluster can still fail over. `node` is the destination, and `left`
+    is the node that the resource is leaving. Raises ActionError, BackendError or LanguageError.
     """
     wait_until_idle(backend, on_progress)
     copy = read_copy(backend)

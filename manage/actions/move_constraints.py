@@ -112,9 +112,10 @@ def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end:
 
 
 def ban_for_restart(copy: WorkingCopy, resource: str, node: str) -> str:
-    """Create a temporary ban for a restart, independent of other bans, and return its ID.
+    """Ban a resource from a node temporarily, in order to restart it there, and return the constraint's ID.
 
-    `lift_ban` removes it. If the caller dies first, it is reported and cleared like any other ban.
+    Existing bans are not affected. Remove the constraint with `lift_ban`. If the caller dies first, the constraint
+    remains like any other ban, and `crm resource clear` removes it.
     """
     identifier = f"{_BAN}{resource}-on-{node}-for-restart"
     _drop(copy, [identifier])
@@ -137,7 +138,10 @@ def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
 
 
 def _move_constraints_of(copy: WorkingCopy, resource: str) -> list[Element]:
-    """Return the move and ban constraints of a resource or its enclosing clone, even if it was renamed since."""
+    """Return the constraints that `move` and `ban` created for a resource or its enclosing clone.
+
+    They are found even if the resource has since been renamed.
+    """
     names = (resource, Nesting.of(copy.root).constraint_target(resource))
     constraints = children(section_for(copy.document, "rsc_location"))
     return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]

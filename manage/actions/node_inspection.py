@@ -20,10 +20,11 @@ from manage.status.queries import active_nodes
 
 
 def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:
-    """Run the read-only health inspection named by `topic` on a node, and return its output. Raises ClientError.
+    """Run a read-only health check on a node, and return its output.
 
-    The topics are defined in `crmd.daemon.health_inspection_runner`. A member with an earlier software version ignores
-    the topic and always runs the `surroundings` inspection, so the caller must validate the output.
+    `topic` selects the check; see `crmd.daemon.health_inspection_runner`. Members on older releases ignore `topic` and
+    always run the general node checks (`surroundings`), so the caller must verify that the output is of the expected
+    kind. Raises ClientError.
     """
     machine = next((each for each in joined_machines(document) if each.name == node), None)
     if machine is None:

@@ -30,9 +30,10 @@ class AttributePlace(Struct, frozen=True):
 
 
 def node_element(copy: WorkingCopy, name: str) -> Element:
-    """Return the element of the node with this name or ID. Raises ActionError.
+    """Return the CIB's `node` element for a node name or ID.
 
-    A remote or guest node may have no entry. It then gets a detached element, which is added when an attribute is set.
+    For a remote or guest node that has no such element yet, return a new one that is added to the CIB only when an
+    attribute is set. Raises ActionError.
     """
     if (element := copy.find_node(name)) is not None:
         return element
@@ -159,10 +160,10 @@ def add_node(copy: WorkingCopy, name: str, wanted_id: str = "") -> None:
 
 
 def _new_id(copy: WorkingCopy, name: str, wanted: str) -> str:
-    """Choose the ID of a new node.
+    """Choose the CIB ID of a new node.
 
-    Prefer its ID in the status section, then `wanted` if it is free. Otherwise use the next number if the cluster
-    numbers its nodes, or else the name.
+    Reuse its ID from the status section if it has one, or else use `wanted` if that is free. Failing both, use the next
+    number if the existing nodes have numeric IDs, and the node's name if they do not.
     """
     states = [state for section in children(copy.cib) if section.tag == "status" for state in children(section)]
     known = next((state.get("id", "") for state in states if state.get("uname") == name), "")

@@ -19,7 +19,11 @@ _END = b"-----END CERTIFICATE-----\n"
 
 
 def provide_authority(config: Path) -> None:
-    """Create the CA and the member certificate on this node if they are missing. Raises Failure."""
+    """Create the certificate authority (CA) for remote nodes, and the certificate with which members connect to them,
+    unless this node already has both.
+
+    Raises Failure.
+    """
     directory = config / DIRECTORY
     if (directory / MEMBER).exists():
         return
@@ -44,9 +48,10 @@ def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
 
 
 def create_replacement_ca(config: Path) -> tuple[str, dict[str, bytes]]:
-    """Create a replacement CA, and return its certificate and the new member files. Raises Failure.
+    """Create a new certificate authority (CA) to replace the current one.
 
-    The new CA file also contains the earlier CA certificates.
+    Return its certificate and the files to install on every member. The CA file among them also keeps the earlier CA
+    certificates. Raises Failure.
     """
     ca, key = make_ca(_ORGANISATION)
     member = issue(ca, key, "member", server=False)

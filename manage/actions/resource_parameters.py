@@ -64,10 +64,10 @@ def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> 
 
 
 def _pairs_to_change(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
-    """Return the nvpairs that an update of `name` should change.
+    """Return the nvpairs to change when the attribute `name` is updated.
 
-    These are all its definitions in attribute sets without a rule or, if there are none, the first one in a set with a
-    rule.
+    Normally these are all its nvpairs in attribute sets that have no rule. If it is defined only in sets with rules,
+    return just the first of those nvpairs.
     """
     found = _pairs(element, tag, name, set_id, pair_id)
     return [each for each in found if not has_rule(each[0])] or found[:1]
@@ -93,10 +93,11 @@ def set_parameter(
     *,
     join: bool = False,
 ) -> Written:
-    """Update a resource's parameter, meta attribute or utilization value, adding it if necessary.
+    """Set a resource's parameter, meta attribute or utilization value.
 
-    A new value goes into the set `<resource>-<tag>`, or with `join` into any existing unconditional set. `set_id` and
-    `pair_id` select existing elements or name new ones.
+    A value that does not exist yet is added to the attribute set with the ID `<resource>-<tag>`. With `join`, any
+    existing set without a rule is used instead. `set_id` and `pair_id` give explicit IDs for the set and the nvpair,
+    whether existing or new.
     """
     resource = element.get("id", "")
     meant = _pairs_to_change(element, tag, name, set_id, pair_id)
@@ -138,10 +139,11 @@ def delete_parameter(
 def set_meta_of(
     copy: WorkingCopy, name: str, attribute: str, value: str, may_remove: Callable[[str], bool] = lambda what: True
 ) -> list[str]:
-    """Set a meta attribute on a resource and remove conflicting values from its children.
+    """Set a meta attribute on a resource, and remove conflicting values from its child resources.
 
-    `may_remove` confirms each removal, given a text such as `target-role=Started of 'vip'`. Return a notice for each
-    conflicting child, and for each other set that overrides the new value.
+    Before each removal, call `may_remove` with a description such as `target-role=Started of 'vip'`, and keep the value
+    if it returns False. Return messages for the user about each conflicting child, and about any other attribute set
+    that overrides the new value.
     """
     element = find_resource(copy, name)
     notices: list[str] = []

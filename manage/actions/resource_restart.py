@@ -60,8 +60,9 @@ def restart(
 ) -> None:
     """Restart resources by stopping them and then restoring their target-role, waiting up to `limit_ms` for each step.
 
-    A name such as `db:1` restarts only that instance. The target-role is restored even if the wait fails. See
-    `set_meta_of` for `may_remove`. Raises ActionError and the errors of `edit`.
+    A name such as `db:1` restarts only that clone instance. The target-role is restored even if the wait fails. The
+    callback `may_remove` decides whether a child resource's conflicting target-role may be removed. Raises ActionError,
+    BackendError or LanguageError.
     """
     backend.client()
     copy = read_copy(backend)

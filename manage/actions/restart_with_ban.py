@@ -19,7 +19,10 @@ PAUSE = datetime.timedelta(minutes=2)
 
 
 def pause(copy: WorkingCopy, name: str, now: datetime.datetime) -> str:
-    """Ban a resource from all nodes for `PAUSE`, and return the constraint's ID. Raises ActionError."""
+    """Stop a resource by banning it from all nodes, and return the constraint's ID.
+
+    The ban expires by itself after the duration `PAUSE`. Raises ActionError.
+    """
     resource = find_resource(copy, name).get("id", "")
     identifier = f"cli-ban-{resource}-on-all-nodes"
     end_pause(copy, identifier)
@@ -43,9 +46,10 @@ def end_pause(copy: WorkingCopy, constraint: str) -> None:
 def restart_with_expiring_ban(
     backend: Backend, names: Sequence[str], on_progress: Callable[[PendingActions | OperationFailed], None]
 ) -> None:
-    """Restart resources without changing their target-role. Raises ActionError and the errors of `edit`.
+    """Restart resources by briefly banning them from all nodes, without changing their target-role.
 
-    The ban that stops them expires even if this process dies. In a CIB file, the resources are only stopped.
+    The bans expire by themselves, so the resources start again even if this process dies. With a CIB file, the bans are
+    added but not removed. Raises ActionError, BackendError or LanguageError.
     """
     for found in find_unmanaged(backend, list(names)):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")

@@ -35,7 +35,10 @@ _NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_
 
 
 class ClusterTransportUnavailable(Exception):
-    """A command could not be sent over the cluster connections. The text is empty if the cluster is stopped here."""
+    """A command could not be sent to another node over the cluster's own connections.
+
+    The message gives the reason, or is empty if the cluster is simply not running on this node.
+    """
 
 
 class NodeResult(Struct, frozen=True):
@@ -66,9 +69,10 @@ def over_ssh(node: str, command: Sequence[str], user: str = "", options: Sequenc
 
 
 def known_nodes(backend: Backend) -> list[str]:
-    """Return the names of the voting nodes, from the CIB on disk if the cluster is stopped here.
+    """Return the names of the full cluster nodes.
 
-    Remote nodes are excluded because they must not store keys or secrets. Raises BackendError.
+    If the cluster is not running on this node, read them from the CIB on disk. Remote nodes are left out, because
+    callers copy keys and secrets to the returned nodes. Raises BackendError.
     """
     try:
         data = backend.read()

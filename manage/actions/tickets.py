@@ -13,9 +13,10 @@ from manage.tickets import TicketAttributes, change, removal, states, tickets
 def change_ticket(
     backend: Backend, root: Element, name: str, wanted: dict[str, str], removed: list[str], *, force: bool
 ) -> None:
-    """Set and remove attributes of a ticket. `root` is the current CIB.
+    """Set the attributes in `wanted` on a geo-cluster ticket, and delete those in `removed`.
 
-    Granting or revoking without `force` raises ActionError, because this cluster cannot see the other sites.
+    `root` is the current CIB. Granting or revoking the ticket raises ActionError unless `force` is set, because this
+    cluster cannot check which other site holds it.
     """
     if not force:
         if TicketAttributes(name, wanted).granted:
@@ -26,7 +27,10 @@ def change_ticket(
 
 
 def delete_ticket_state(backend: Backend, root: Element, name: str, *, force: bool) -> None:
-    """Delete a ticket's state at this site. Raises ActionError if it is unknown, or granted and `force` is unset."""
+    """Delete a geo-cluster ticket's state at this site.
+
+    Raise ActionError if the ticket is unknown. Also raise it if the ticket is granted, unless `force` is set.
+    """
     if not states(root, name):
         raise ActionError(exit_codes.NO_SUCH, f"No such ticket '{name}'")
     if tickets(root)[name].granted and not force:

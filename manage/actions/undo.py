@@ -15,7 +15,7 @@ from manage.language.secret_values import MASK, is_masked
 def revert_change(backend: Backend, before: bytes, after: bytes) -> None:
     """Revert the change that turned the CIB `before` into `after`.
 
-    Raises ActionError if the same objects have changed since, and the errors of `commit`.
+    Raises ActionError if a later change modified the same objects. Errors from `commit` are passed on to the caller.
     """
     try:
         commit(_reverse(before, after), backend)
@@ -25,7 +25,7 @@ def revert_change(backend: Backend, before: bytes, after: bytes) -> None:
 
 
 def undo_conflicts(current: bytes, before: bytes, after: bytes) -> list[MergeConflict]:
-    """Return the conflicts with later changes that prevent a change from being undone."""
+    """Return the merge conflicts that prevent undoing a change, because later changes modified the same objects."""
     return merged(_reverse(before, after), parse_xml(current))[1]
 
 
@@ -84,7 +84,7 @@ def changed_secrets(before: bytes, after: bytes) -> list[str]:
 
 
 def _secrets(root: Element) -> dict[str, str]:
-    """Return the values that are subject to masking, by nvpair ID."""
+    """Return the secret values of a CIB, such as passwords, keyed by nvpair ID."""
     return {
         pair.get("id", ""): pair.get("value", "")
         for pair in descendants(root) if pair.tag == "nvpair" and is_masked(pair.get("name", ""), pair.get("value", ""))

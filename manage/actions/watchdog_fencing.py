@@ -34,7 +34,9 @@ def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, Wat
 
 
 def check_fencing_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterator[Finding]:
-    """Report each watchdog that fencing relies on and that is not known to be armed."""
+    """Yield a health finding for each node that relies on watchdog fencing but whose watchdog is not known to
+    be armed.
+    """
     options = cluster_options(document)
     if not members and options.stonith_enabled and options.watchdog_timeout_ms:
         yield Finding.of(UNSEEN, "fencing.watchdog-unknown", "the nodes did not report their watchdogs")
@@ -63,7 +65,10 @@ def watchdog_problems(document: Document, members: Sequence[NodeFiles]) -> Itera
 
 
 def refuse_loss_of_fencing(document: Document, leaving: Collection[str]) -> None:
-    """Raise Failure if removing these nodes would leave too few for watchdog fencing, and no device replaces it."""
+    """Raise Failure if removing the nodes `leaving` would leave the cluster without fencing.
+
+    This happens if too few nodes remain for watchdog fencing and no fence device can be used instead.
+    """
     options = cluster_options(document)
     fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
     members = list(voters(document))

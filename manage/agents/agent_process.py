@@ -52,7 +52,7 @@ class LocalAgentResult(Struct, frozen=True):
 
 @cache
 def finder() -> AgentFinder:
-    """Return the agent finder that the executor also uses, so that both resolve a name to the same program."""
+    """Return the object that resolves agent names to programs. It finds the same programs as the executor (lrmd)."""
     directories = NodeDirectories.from_environment()
     return AgentFinder(directories, directories.run / "commands", INHERITED)
 
@@ -60,7 +60,7 @@ def finder() -> AgentFinder:
 def run_agent_locally(operation: Operation, file: str = "") -> LocalAgentResult:
     """Run an agent action locally, bypassing the cluster, and wait up to the operation's timeout.
 
-    `file` is the path of an OCF agent that is not installed.
+    To run an OCF agent that is not installed, pass its path as `file`.
     """
     try:
         how = finder().in_file(file, operation) if file else finder().prepare(operation)

@@ -53,7 +53,7 @@ def operation_of(data: Document | bytes, name: str, action: str, node: str, time
 
 
 def operation_on(cluster: Cluster, resource: Resource, action: str, where: Node, timeout_ms: int = 0) -> Operation:
-    """Build an operation for a primitive on a node, from an already unpacked cluster."""
+    """Build an agent operation for a primitive on a node, using the scheduler's parsed model of the cluster."""
     values, _ = current_parameters(cluster, resource, "monitor" if action == "validate-all" else action, 0, where)
     meta = {each: value for each, value in values.items() if each.startswith("CRM_meta_")}
     parameters = {each: value for each, value in values.items() if each not in meta}

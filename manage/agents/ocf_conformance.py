@@ -27,7 +27,10 @@ _REFUSALS = (2, 5, 6)
 
 
 class TrialFinding(Struct, frozen=True):
-    """The result of one conformance check. `what` names the check; `said` describes the problem, if any."""
+    """The result of one OCF conformance check.
+
+    `what` names the check. If the check failed, `said` describes the problem.
+    """
 
     what: str
     said: str = ""
@@ -69,9 +72,10 @@ _PROMOTION = (
 
 
 def check_conformance(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[TrialFinding]:
-    """Run the conformance test and yield each result. `file` is the path of an agent that is not installed.
+    """Test whether an agent conforms to the OCF standard, and yield the result of each check.
 
-    The test ends early if further steps would be meaningless, or would stop a service that was already running.
+    To test an agent that is not installed, pass its path as `file`. The test ends early if further steps would be
+    meaningless, or would stop a service that was already running.
     """
     trial = _Trial(agent, file, parameters)
     said = trial.execute(TrialStep("meta-data"))

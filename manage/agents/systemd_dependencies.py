@@ -25,7 +25,10 @@ _CLUSTER_UNITS = ("heartbeat.service", "pacemaker.service", "corosync.service")
 
 
 class AutostartCause(NamedTuple):
-    """The reason why systemd starts a unit automatically: `unit` is wanted by `by`."""
+    """A dependency that makes systemd start a unit automatically.
+
+    The field `by` names the unit that pulls in `unit`.
+    """
 
     unit: str
     """The unit to disable: either the affected unit or one that pulls it in."""
@@ -78,9 +81,10 @@ class UnitDependencies:
         return sorted({*self._setting_values(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
 
     def detached_services(self, name: str) -> list[str]:
-        """Return the services that a wrapper unit, which runs nothing itself, starts but does not stop.
+        """Return the services that keep running after the wrapper unit `name` is stopped.
 
-        The result is empty for any other unit.
+        A wrapper unit runs no program of its own and only pulls in other services. For any other unit, the result is
+        empty.
         """
         unit = self.canonical_name(name)
         programs = self._setting_values(unit, "ExecStart")

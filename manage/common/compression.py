@@ -28,7 +28,10 @@ def plain_name(name: str) -> str:
 
 
 def open_unpacked(file: str | os.PathLike[str] | IO[bytes], name: str) -> IO[bytes]:
-    """Open a file for reading, with decompression. Raises OSError; see `read_at_most` for errors while reading."""
+    """Open a file for reading, and decompress it while it is read.
+
+    Raises OSError if the file cannot be opened. Later reads can raise other errors; see `read_at_most`.
+    """
     if not is_packed(name):
         return open(file, "rb") if isinstance(file, (str, os.PathLike)) else file
     return cast("IO[bytes]", _packer(name).open(file, "rb"))

@@ -13,11 +13,13 @@ else:
 
 
 class LanguageError(Exception):
-    """A configuration line is invalid, or the object that it defines cannot be created.
+    """A line of crm configuration syntax is invalid, or the object that it defines cannot be created.
 
-    `subject` is the object type or command, such as "primitive". `start` and `end` locate the offending word in `line`;
-    `start` is negative if it is unknown. `syntax` marks errors that do not depend on the existing configuration. In a
-    bulk load, `about` is the parsed object that failed.
+    `subject` is the object type or command, such as "primitive". `start` and `end` locate the offending word in `line`.
+    If the position is unknown, `start` is negative.
+
+    `syntax` is true if the line would be invalid in any configuration. When several objects are loaded together,
+    `about` is the object that failed.
     """
 
     def __init__(

@@ -31,7 +31,7 @@ class Remedy(Struct, frozen=True):
         return shlex.join([*self.action.split(), *self.arguments])
 
     def after(self, problem: str) -> str:
-        """Return the description of a problem, followed by this advice."""
+        """Return a message that consists of the text `problem` followed by this suggested fix."""
         return f"{problem.removesuffix('.')}{'.' if self.instruction else ':'} {self.text}"
 
     def __str__(self) -> str:
@@ -39,7 +39,10 @@ class Remedy(Struct, frozen=True):
 
 
 def advise(instruction: str, action: str = "", *arguments: str, on: str = "", risk: str = "") -> Remedy:
-    """Return advice that reads `Warning: RISK INSTRUCTION: run 'COMMAND' on NODE`."""
+    """Build a suggested fix from an instruction, a command, the node to run it on and a warning about its risk.
+
+    The text has the form `Warning: RISK INSTRUCTION: run 'COMMAND' on NODE`.
+    """
     text = f"Warning: {risk} {instruction}" if risk else instruction
     if action:
         text += f": run '{Remedy(action, arguments, '').command}'{f' on {on}' if on else ''}"
@@ -47,8 +50,8 @@ def advise(instruction: str, action: str = "", *arguments: str, on: str = "", ri
 
 
 def remedy(action: str, *arguments: str, text: str = "{}") -> Remedy:
-    """Return a suggested fix that is worded as part of a sentence: `text`, with the quoted command in place of `{}`.
+    """Build a suggested fix that can be embedded in a sentence.
 
-    For health findings, use `advise` instead.
+    `text` is a template in which `{}` is replaced by the quoted command. For health findings, use `advise` instead.
     """
     return Remedy(action, arguments, text.replace("{}", f"'{' '.join((action, *arguments))}'"))

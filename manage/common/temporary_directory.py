@@ -68,7 +68,10 @@ def _remove(path: Path, lock: int) -> None:
 
 
 def abandoned(place: str | os.PathLike[str] | None, prefix: str) -> Iterator[Path]:
-    """Yield each directory left behind by this user's killed processes, and then remove it."""
+    """Yield the temporary directories that killed processes of this user left behind.
+
+    Each directory is removed after the caller has processed it.
+    """
     top = tempfile.gettempdir() if place is None else os.fspath(place)
     try:
         found = [entry.path for entry in os.scandir(top) if entry.name.startswith(prefix)]

@@ -23,7 +23,7 @@ def text_of(data: bytes, name: str) -> str:
 
 
 def piped(stream: TextIO, size: int = -1) -> bytes:
-    """Read a text stream, such as standard input, as undecoded bytes. `size` limits their number."""
+    """Return the raw bytes of a text stream, such as standard input. At most `size` bytes are read."""
     buffer: BinaryIO | None = getattr(stream, "buffer", None)
     return stream.read(size).encode(errors="surrogateescape") if buffer is None else buffer.read(size)
 

@@ -43,9 +43,10 @@ _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
 
 class AgentSource(Protocol):
-    """A fallback source of agent metadata, for agents that the executor finds but this process does not.
+    """An interface for requesting agent metadata from the executor (lrmd).
 
-    The two processes can have different environments.
+    It is used when this process cannot find an agent. The executor may still find it, because its environment can
+    differ.
     """
 
     def metadata(self, agent: str) -> bytes:
@@ -75,7 +76,10 @@ def changed_primitives(copy: WorkingCopy) -> list[Element]:
 
 
 def _new_clashes(copy: WorkingCopy, changed: list[Element], known: MetadataLookup) -> list[Report]:
-    """Report duplicate values of unique parameters. Duplicates that predate the change are only warnings."""
+    """Report changed primitives that share the value of a parameter that their agent declares unique.
+
+    A duplicate that already existed before the change is only a warning.
+    """
     names = [element.get("id", "") for element in changed]
     found = check_unique(copy.cib, known, names)
     old = [(each.id, each.text) for each in (check_unique(copy.base, known, names) if found else ())]
@@ -266,7 +270,10 @@ MetadataLookup = Callable[[str, str, str], AgentMetadata | None]
 
 
 def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] | None = None) -> list[Report]:
-    """Report primitives that share the value of a unique parameter. `changed` limits the check to those primitives."""
+    """Report primitives that share the value of a parameter that their agent declares unique.
+
+    If `changed` is given, only the primitives that it names are checked.
+    """
     found = [_Agent(cib, element) for element in descendants(cib) if element.tag == "primitive"]
     kinds = {each.kind for each in found if changed is None or each.id in changed}
     holders: dict[tuple[str, str, str], list[str]] = {}

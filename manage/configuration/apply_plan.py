@@ -20,7 +20,7 @@ _ORDERED_SECTIONS = ("crm_config", "rsc_defaults", "op_defaults")
 
 
 class ApplyPlan(Struct, frozen=True):
-    """The result of comparing a file with a CIB."""
+    """The changes that `crm configure apply` would make so that the CIB matches a configuration file."""
 
     change: WorkingCopy | None
     """The edited CIB, or None if the CIB already matches the file."""
@@ -30,7 +30,10 @@ class ApplyPlan(Struct, frozen=True):
 
 
 def plan_apply(file: DeclaredFile, cib: Element, *, discard: bool = False) -> ApplyPlan:
-    """Compare a file with a CIB, which is not modified. `discard` drops operator state. Raises Failure."""
+    """Return the changes that would make the CIB match a configuration file, without applying them.
+
+    Operational settings that administrators made in the cluster are kept unless `discard` is true. Raises Failure.
+    """
     current, wanted = configuration_in(cib), file.build(cib)
     _match_nodes(file, wanted, current)
     order = [key for key, each in top_objects(wanted.root).items() if key[0] in _ORDERED_SECTIONS and len(each)]
@@ -51,7 +54,10 @@ def plan_apply(file: DeclaredFile, cib: Element, *, discard: bool = False) -> Ap
 
 
 def declared_differences(one: Element, other: Element) -> list[str]:
-    """Return the objects that differ between two CIBs, apart from nodes and the values that `apply` keeps."""
+    """Return the names of the configuration objects that differ between two CIBs.
+
+    Nodes are ignored, and so are the run-time values that `crm configure apply` leaves unchanged.
+    """
     old, new = (top_objects(_declared_part(each)) for each in (one, other))
     return [key[2] or key[1] for key in _different(old, new, frozenset()) if key[0] != "nodes"]
 
@@ -69,7 +75,7 @@ def _different(old: Objects, new: Objects, significant: frozenset[str]) -> list[
 
 
 def _has_order(objects: Objects, order: list[Key]) -> bool:
-    """Return whether the objects of each section that occur in `order` are arranged in that order."""
+    """Return whether the objects within each CIB section follow the list `order`. Unlisted objects are ignored."""
     listed = set(order)
     return all(
         [key for key in objects if key[0] == section and key in listed]
@@ -79,7 +85,11 @@ def _has_order(objects: Objects, order: list[Key]) -> bool:
 
 
 def _with_id_clashes(different: list[Key], old: Objects, new: Objects) -> list[Key]:
-    """Add the unchanged objects that must be rewritten because another object needs one of their generated IDs."""
+    """Return the keys of all configuration objects that must be rewritten.
+
+    These are the changed objects in `different`, plus each unchanged object that contains a generated XML ID that
+    another object now needs.
+    """
     ids = {key: ids_in(each) for key, each in new.items()}
     needed = set[str]().union(*ids.values())
     clashing = (key for key, each in old.items() if not needed.isdisjoint(ids_in(each).difference(ids.get(key, ()))))
@@ -87,7 +97,10 @@ def _with_id_clashes(different: list[Key], old: Objects, new: Objects) -> list[K
 
 
 def _match_nodes(file: DeclaredFile, wanted: WorkingCopy, current: Element) -> None:
-    """Give the new configuration the current nodes with their IDs and types, so that no vote changes."""
+    """Copy the cluster's current nodes, with their IDs and types, into the new configuration `wanted`.
+
+    This ensures that applying a file does not change which nodes count towards quorum.
+    """
     document, section = wanted.document, section_for(wanted.document, "node")
     unmatched = list(current.iterfind("nodes/node"))
     names = [object_id(each) for each in unmatched]

@@ -27,14 +27,14 @@ def json_of(elements: list[Element], obscure: tuple[str, ...]) -> str:
 
 
 def exported(elements: list[Element], obscure: tuple[str, ...]) -> ConfigurationObjects:
-    """Return the JSON values of objects that belong to one configuration."""
+    """Convert objects of one CIB for JSON output, masking values whose names match a pattern in `obscure`."""
     configuration = next(elements[0].iterancestors("configuration"), None) if elements else None
     significant = frozenset[str]() if configuration is None else significant_ids(configuration)
     return ConfigurationObjects([_export(each, obscure, significant) for each in elements])
 
 
 def values_of(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
-    """Return the JSON value of one configuration object."""
+    """Convert one configuration object to a dictionary for JSON output."""
     return exported([element], obscure).objects[0]
 
 

@@ -138,8 +138,8 @@ def _remove_all(document: Tree, elements: list[Element | None]) -> None:
 def make_weak_bond(copy: WorkingCopy, names: list[str], may: Callable[[str], bool]) -> tuple[str, str] | None:
     """Colocate resources with a dummy resource, so that they run together but fail independently.
 
-    Return the IDs of the constraint and the dummy, or None if the confirmation callback `may` declines. Raises
-    LanguageError.
+    Return the IDs of the new constraint and the dummy resource. `may` is a callback that asks the user for
+    confirmation. If the user declines, return None. Raises LanguageError.
     """
     for name in names:
         element = copy.find(name)

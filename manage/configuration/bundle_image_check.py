@@ -19,9 +19,10 @@ _CHECK_SCRIPT = 'for name; do command -v "$name" >/dev/null || echo "$name"; don
 
 
 def check_images(cib: Element, before: Element | None = None) -> list[Report]:
-    """Warn about missing programs in the image of each bundle that has a primitive and differs from `before`.
+    """Warn if a bundle's container image lacks programs that are needed to run a primitive in it.
 
-    Images that are not on this node are skipped, not pulled.
+    Only bundles that contain a primitive and have changed since the CIB `before` are checked. Images that are not on
+    this node are skipped, not pulled.
     """
     same = {to_line(each) for each in before.iter("bundle")} if before is not None else set()
     reports = []
@@ -42,9 +43,9 @@ def _mounts_programs(bundle: Element) -> bool:
 
 
 def _missing(runtime: str, image: str) -> list[str]:
-    """Return the required programs that an image lacks.
+    """Start a temporary container from an image, and return the required programs that are missing in it.
 
-    The test container gets none of the bundle's options, storage or network, so it cannot affect them.
+    The container uses none of the bundle's options, storage or network, so the check cannot disturb the bundle.
     """
     options = ["--rm", "--pull=never", "--network=none", "--entrypoint=/bin/sh"]
     command = [runtime, "run", *options, "--", image, "-c", _CHECK_SCRIPT, "sh", *NEEDED]

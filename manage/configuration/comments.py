@@ -58,7 +58,11 @@ def copy_comments_above(document: Tree, element: Element, model: Element | None)
 
 
 def comments_above(element: Element) -> list[Element]:
-    """Return the XML comments directly above an element, unless they belong to its parent resource."""
+    """Return the XML comments directly above an element.
+
+    Comments above the first child of a resource such as a group describe the group, so they are not returned for the
+    child.
+    """
     found: list[Element] = []
     before = element.getprevious()
     while before is not None and is_comment(before):

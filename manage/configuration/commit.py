@@ -26,9 +26,9 @@ class Conflict(Exception):
 
 
 def rebased(copy: WorkingCopy, current: Element) -> Document:
-    """Return the current CIB with the working copy's changes applied and recorded in the document's change journal.
+    """Apply the working copy's edits on top of the current CIB, and return the resulting document.
 
-    Raises Conflict.
+    The document's change journal records the edits. Raises Conflict if another writer changed the same objects.
     """
     document, clashes = merged(copy, current)
     if clashes:
@@ -58,7 +58,10 @@ def _all(root: Element) -> dict[tuple[str, str], str]:
 
 
 def _own_text(element: Element) -> str:
-    """Serialise an object with its members reduced to IDs, so that editing a member does not change its parent."""
+    """Serialise a configuration object for comparison, keeping only the IDs of its member resources.
+
+    An edit to a member therefore does not count as a change to its group or clone.
+    """
     if element.tag not in CONTAINERS:
         return to_canonical(element)
     copy = clone(element)

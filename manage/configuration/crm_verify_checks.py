@@ -23,7 +23,10 @@ FAILING_WARNINGS = frozenset(
 
 
 def further_reports(data: bytes, found: list[Report]) -> list[Report]:
-    """Return the additional `crm_verify` warnings. `found` holds the reports of `verify_cib`."""
+    """Return the `crm_verify` warnings about schema upgrades and unclean nodes.
+
+    `found` holds the problems that `verify_cib` has already reported, which determine the checks to run.
+    """
     try:
         root = Document.from_bytes(data).root
     except ParseError:

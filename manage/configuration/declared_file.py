@@ -53,7 +53,10 @@ class DeclaredFile:
         return Failure(exit_codes.ERROR, f"{self.name}{f':{line}' if line else ''}: {problem}")
 
     def build(self, cib: Element) -> WorkingCopy:
-        """Return a CIB with the file's objects. `cib` supplies node names, generated IDs and masked values."""
+        """Return a working copy of the CIB whose configuration consists of the objects in this file.
+
+        Node names, generated IDs and the real values of masked secrets are taken from the current CIB, `cib`.
+        """
         current, empty = configuration_in(cib), shell_of(cib)
         if self._configuration is not None:
             empty.append(clone(self._configuration))
@@ -93,7 +96,10 @@ class DeclaredFile:
         return declared
 
     def _check_structure(self, configuration: Element) -> None:
-        """Reject the errors that a comparison by section and ID would overlook."""
+        """Reject an XML configuration that has an unknown, missing or repeated section, or defines an object twice.
+
+        The later comparison with the CIB would not detect these errors.
+        """
         sections = Counter(map(tag_of, children(configuration)))
         for name in (*sections, *REQUIRED_SECTIONS):
             if name not in SECTION_ORDER:

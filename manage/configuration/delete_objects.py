@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
-    """Remove an object. A running resource needs `force`; members of a group or clone stay. Raises LanguageError."""
+    """Remove an object from the configuration. Removing a group or clone keeps its members.
+
+    A running resource is removed only if `force` is true. Raises LanguageError.
+    """
     name = object_id(element)
     tag = tag_of(element)
     if tag == "primitive" and not force and copy.is_running(name):
@@ -56,7 +59,10 @@ def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
 
 
 def _dissolve(copy: WorkingCopy, container: Element) -> None:
-    """Remove a group or clone but keep its members. `WorkingCopy.updating_references` redirects references to them."""
+    """Remove a group or clone but keep its members.
+
+    `WorkingCopy.updating_references` then changes references to the removed resource so that they name its members.
+    """
     name, parent = object_id(container), parent_of(container)
     assert parent is not None
     members = [child for child in children(container) if child.tag in RESOURCES]

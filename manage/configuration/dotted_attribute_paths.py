@@ -56,7 +56,10 @@ def _bundle_settings(element: Element) -> list[Element]:
 
 
 def _longest_id(copy: HasNames, path: str) -> tuple[Element | None, list[str]]:
-    """Split a path into an object and the remaining parts. IDs may contain dots, so the longest match wins."""
+    """Split a dotted path, such as `ID.NAME`, into the configuration object that it names and the remaining parts.
+
+    IDs may contain dots themselves, so the longest matching ID is used.
+    """
     parts = path.split(".")
     for length in range(len(parts) - 1, 0, -1):
         if (element := copy.find(".".join(parts[:length]))) is not None:

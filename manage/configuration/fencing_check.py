@@ -171,9 +171,9 @@ def _is_used(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 
 def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: list[TopologyLevel] | None) -> bool:
-    """Return whether a kdump fence device comes too late, because another device would fence the node first.
+    """Return whether a kdump fence device is ineffective for a node, because another device would fence the node first.
 
-    A device in the same fencing level also counts.
+    This includes another device in the same fencing level.
     """
     if levels is None:
         return not single_devices(name, devices)[0].only_listens
@@ -182,7 +182,9 @@ def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: lis
 
 
 def single_devices(name: str, devices: Iterable[Device]) -> list[Device]:
-    """Return the devices that may fence a node, in the order in which they are tried if it has no levels."""
+    """Return the devices that may fence a node, in the order in which they are tried when no fencing topology
+    applies.
+    """
     return [device for (device,) in device_sets([each for each in devices if may_fence(each, name)], None)]
 
 
@@ -197,7 +199,10 @@ def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 
 def _unfenceable_reason(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
-    """Return the reason why no device can fence a node, or an empty string if one may."""
+    """Return the reason why no device can fence a node.
+
+    Return an empty string if some device may be able to fence it.
+    """
     usable = [device for device in devices if may_fence(device, name)]
     try:
         mine = levels_for(name, levels)

@@ -102,7 +102,7 @@ def _unique_keys(pairs: list[tuple[str, object]]) -> dict[str, object]:
 
 
 def _strings(fields: dict[str, object], key: str) -> list[str]:
-    """Remove and return an optional array of strings."""
+    """Remove `key` from a parsed JSON object and return its value, an array of strings. The key may be absent."""
     found = fields.pop(key, [])
     if not isinstance(found, list) or not all(isinstance(each, str) for each in found):
         raise ValueError(f"'{key}' must be an array of strings")

@@ -49,7 +49,9 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
 
 
 def _to_top(document: Tree, element: Element) -> None:
-    """Move a member to the top level, just before its outermost parent."""
+    """Turn a member of a group, clone or bundle into a top-level resource, placed just before its former outermost
+    parent.
+    """
     container = outermost(element)
     if container is not element:
         document.remove(element)

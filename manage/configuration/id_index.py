@@ -40,7 +40,7 @@ class NameIndex:
         return next(iter(in_order([each for each in self._find(_ID, identifier) if each.tag not in REFERENCES])), None)
 
     def is_used(self, identifier: str, without: Element | None = None) -> bool:
-        """Return whether any element outside the object `without` has this ID."""
+        """Return whether an XML ID is already in use. Elements inside the object passed as `without` are ignored."""
         return any(without is None or not _is_own(each, without) for each in self._find(_ID, identifier))
 
     def referring_to(self, name: str) -> list[Element]:

@@ -21,7 +21,11 @@ _LEADING = ("rule", "resource_set", "select", "docker", "podman", "rkt", "networ
 
 
 def fields_of(element: Element) -> dict[str, object]:
-    """Return an element's attributes, attribute sets, member IDs and other children by tag."""
+    """Convert a CIB element to a dictionary for JSON output.
+
+    The dictionary holds the XML attributes, the attribute sets and the IDs of member resources. Other child elements
+    are grouped by tag.
+    """
     fields: dict[str, object] = dict(element.items())
     if element.tag == "rsc_order" and "kind" in fields:
         fields[_ORDER_KIND] = fields.pop("kind")
@@ -47,7 +51,7 @@ def _is_plain(attribute_set: Element) -> bool:
 
 
 def _pairs(sets: list[Element]) -> dict[str, str | None]:
-    """Return the values of attribute sets that are given in order of precedence."""
+    """Merge attribute sets into one dictionary. If a name occurs in several sets, the first set wins."""
     found: dict[str, str | None] = {}
     for each in sets:
         for pair in each.iterchildren("nvpair"):
@@ -56,7 +60,10 @@ def _pairs(sets: list[Element]) -> dict[str, str | None]:
 
 
 def element_of(kind: str, fields: Mapping[str, object]) -> Element:
-    """Return the element for an object's keys, without members and without missing IDs. Raises ValueError."""
+    """Build the XML element of a configuration object from its JSON fields.
+
+    Member resources are not added, and missing IDs are not generated. Raises ValueError.
+    """
     if kind not in _TAGS:
         hint = did_you_mean(kind, list(_TAGS)) or f"; expected one of {', '.join(_TAGS)}"
         raise ValueError(f"'kind' has the unknown value '{kind}'{hint}")

@@ -63,6 +63,10 @@ def _is_old(name: str, value: str) -> bool:
 
 
 def _name_as_usual(cib: Element, holder: Element, usual: str) -> None:
-    """Rename an attribute set that a schema upgrade created to the ID that `crm` would give it, if that ID is free."""
+    """Replace an attribute set's ID with the one that `crm` normally uses, if a schema upgrade generated the current
+    ID.
+
+    Nothing changes if the normal ID, `usual`, is already taken.
+    """
     if holder.get("id", "").startswith("_2TO3_") and find_by_id(cib, usual) is None:
         holder.set("id", usual)

@@ -23,7 +23,7 @@ def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace")
 
 
 def load_configuration(copy: WorkingCopy, source: Element, method: str) -> None:
-    """Load a detached `configuration` element in the same way as `load_xml`."""
+    """Load a standalone `configuration` element into a working copy, updating or replacing the existing objects."""
     if method == "update":
         update_from_xml(copy, source, [])
         return

@@ -22,13 +22,14 @@ from manage.language.parsed_objects import Bundle, ConfigurationObject, Containe
 def load_objects(
     copy: WorkingCopy, things: list[ConfigurationObject], method: str, remarks: Sequence[tuple[str, ...]] = ()
 ) -> None:
-    """Load parsed objects into a working copy atomically. Raises LanguageError.
+    """Load parsed configuration objects into a working copy atomically. Raises LanguageError.
 
-    `method` is `replace` (everything except nodes), `update` (by name) or `push` (update, and remove unlisted objects).
-    `remarks` holds each object's comments.
+    With the method `replace`, everything except the nodes is replaced. With `update`, objects are added or updated by
+    name. `push` works like `update`, and also removes the objects that are not in the input. `remarks` holds each
+    object's comments.
 
-    New objects follow the order of the text, and existing objects keep their order. `replace` also reorders existing
-    objects, unless the text is sorted as by `show` and so carries no order.
+    New objects are added in input order. Existing objects are reordered only by `replace`, and not if the input is
+    sorted like the output of `show`, because that order was not chosen by the user.
     """
     with copy.atomic(), copy.updating_references(may_add=method == "update"):
         order = keys_of(copy.root)
@@ -50,9 +51,10 @@ def load_objects(
 def define_objects(
     copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]], former: dict[str, Element]
 ) -> None:
-    """Fill an empty working copy, reusing the nested IDs of the objects in `former`. Raises LanguageError.
+    """Add parsed configuration objects to an empty working copy. Raises LanguageError.
 
-    Masked secrets stay masked.
+    `former` holds the previous versions of the objects, so that nested elements keep their IDs. Masked secrets are not
+    replaced by their real values.
     """
     with copy.updating_references(may_add=False), _loading(copy, former, unmasks=False):
         arrange(copy.document, map(key_of, _put_each(copy, things, remarks)))
@@ -65,9 +67,10 @@ def replace_objects(
     things: list[ConfigurationObject],
     remarks: Sequence[tuple[str, ...]] = (),
 ) -> None:
-    """Atomically replace the chosen objects with edited ones, deleting any that are missing. Raises LanguageError.
+    """Atomically replace the objects in `chosen` with their edited versions in `things`. Raises LanguageError.
 
-    Members of groups and clones are detached first, so that the edit can move them between parents.
+    An object that has no edited version is deleted. Members of groups and clones are detached first, so that the edit
+    can move them between parents.
     """
     with copy.atomic(), copy.updating_references():
         order = keys_of(copy.root)
@@ -86,9 +89,10 @@ def replace_objects(
 
 
 def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
-    """Atomically add or replace, by ID, the objects of another `configuration` element. Raises LanguageError.
+    """Atomically copy the objects of the `configuration` element `source` into a working copy. Raises LanguageError.
 
-    Objects in `shown` that are missing from `source` are deleted.
+    Existing objects with the same ID are replaced. `shown` lists the objects that the user was given to edit. Any of
+    them that is missing from `source` is deleted.
     """
     with copy.atomic(), copy.updating_references():
         there = {_key(element) for element in descendants(source)}
@@ -124,7 +128,10 @@ def _remove_others(copy: WorkingCopy, things: list[ConfigurationObject]) -> None
 def _put_each(
     copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]]
 ) -> list[Element]:
-    """Add the objects, members before their parents, and return their elements in text order."""
+    """Add parsed objects to a working copy, and return their XML elements in input order.
+
+    Members are added before the group or clone that contains them.
+    """
     assert copy.loading is not None
     loading = copy.loading
     owners: list[ConfigurationObject] = []

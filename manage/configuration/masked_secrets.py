@@ -9,9 +9,9 @@ from manage.language.secret_values import MASK, is_masked, masked_text
 
 
 def unmask(element: Element, *known: Element) -> list[str]:
-    """Replace an object's masked values with the real ones, and return a notice for each.
+    """Replace the masked secrets of an object with their real values, and return a notice for each.
 
-    `known` lists the documents to search for the previous values, in order.
+    The real values are looked up in the documents in `known`, in order.
     """
     notices = []
     identifier = element.get("id", "")
@@ -28,7 +28,10 @@ def unmask(element: Element, *known: Element) -> list[str]:
 
 
 def unmask_all(document: Tree, known: Element) -> list[tuple[str, str]]:
-    """Restore all masked values from the configuration `known`. Return the object and name of each that it lacks."""
+    """Replace all masked secrets in a document with their real values from the configuration `known`.
+
+    Return (object ID, parameter name) for each secret that could not be restored.
+    """
     configuration = configuration_in(document.root)
     if not any(map(_has_mask, configuration.iter("nvpair"))):
         return []
@@ -53,7 +56,10 @@ def _masked_pairs(element: Element) -> list[Element]:
 
 
 def _restore(document: Tree, pair: Element, element: Element, previous: Element | None) -> bool:
-    """Give a masked nvpair its value from the previous version of its object. Return whether there is exactly one."""
+    """Restore the real value of a masked nvpair from the previous version of its object.
+
+    Return False if the previous value is missing or ambiguous.
+    """
     if previous is None:
         return False
     now, place = pair.get("value", ""), _place(pair, element)
@@ -71,7 +77,9 @@ def _restore(document: Tree, pair: Element, element: Element, previous: Element 
 
 
 def _place(pair: Element, element: Element) -> list[str]:
-    """Return an nvpair's name and the tags between it and its object."""
+    """Return the location of an nvpair within the object `element`: its name, then the tags of its enclosing
+    elements.
+    """
     found, parent = [pair.get("name", "")], parent_of(pair)
     while parent is not None and parent is not element:
         found.append(tag_of(parent))
@@ -80,7 +88,7 @@ def _place(pair: Element, element: Element) -> list[str]:
 
 
 def _conditions(pair: Element) -> object:
-    """Return the recipient, operation, score and rule expressions that determine when an nvpair applies."""
+    """Return the context that determines when an nvpair applies: its alert recipient, operation, score and rules."""
     attribute_set = next(pair.iterancestors())
     around = (*pair.iterancestors("recipient", "op"), attribute_set, *attribute_set.iter("expression"))
     return [[each.get(name) for name in ("name", "attribute", "operation", "value", "score")] for each in around]

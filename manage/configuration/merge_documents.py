@@ -22,7 +22,10 @@ Objects = dict[Key, Element]
 
 
 class MergeConflict(Struct, frozen=True):
-    """A merge conflict, with the original and both changed versions of an object. None means absent."""
+    """A configuration object that two writers changed in conflicting ways.
+
+    It holds the original version and each writer's version. A version is None if the object does not exist in it.
+    """
 
     key: Key
     was: Element | None
@@ -95,7 +98,10 @@ def _merge_moved_resources(before: Objects, yours: tuple[Tree, Objects], theirs:
 
 
 def _revert_duplicates(document: Tree, mine: list[MergeConflict]) -> list[MergeConflict]:
-    """Revert, and return as conflicts, changes that would put one resource into two different groups."""
+    """Undo the working copy's changes that left a resource in two different groups after a merge.
+
+    Return the undone changes as merge conflicts.
+    """
     root = configuration_in(document.root)
     count = Counter(element.get("id", "") for element in root.iter(*RESOURCES))
     twice = {name for name, number in count.items() if number > 1}
@@ -137,9 +143,10 @@ def _is_alike(one: Element | None, other: Element | None) -> bool:
 
 
 def put_object(document: Tree, key: Key, there: Element | None, wanted: Element | None, model: Element | None) -> None:
-    """Replace the object `there` with `wanted`, and copy the comments above `model`.
+    """Add, replace or delete a top-level configuration object.
 
-    If `there` is None, add the object. If `wanted` is None, delete it.
+    `there` is the existing element, or None to add the object. `wanted` is the new element, or None to delete the
+    object. The comments above the object are copied from the element `model`.
     """
     made = None if wanted is None else clone(wanted)
     if there is not None:

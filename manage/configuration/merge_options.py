@@ -9,7 +9,7 @@ _SETS = ("instance_attributes", "meta_attributes", "utilization", "cluster_prope
 
 
 def merge(document: Tree, old: Element, new: Element) -> None:
-    """Merge the node or option set `new` into `old`, overwriting values of the same name.
+    """Merge the values of `new` into `old`, overwriting values of the same name. Both are nodes or option sets.
 
     An attribute set without a rule is merged into the first matching set of `old`. An attribute set with a rule is
     replaced entirely.

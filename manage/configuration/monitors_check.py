@@ -17,7 +17,10 @@ def unmonitored(document: Document) -> list[str]:
 
 
 def check_monitors(document: Document) -> Iterator[Report]:
-    """Yield a warning for each primitive that defines no monitor. A disabled monitor is a deliberate choice."""
+    """Yield a warning for each primitive that defines no monitor.
+
+    A disabled monitor causes no warning, because disabling it was deliberate.
+    """
     for name, monitors in _monitors(document):
         if not monitors:
             text = (
@@ -28,7 +31,10 @@ def check_monitors(document: Document) -> Iterator[Report]:
 
 
 def _monitors(document: Document) -> Iterator[tuple[str, list[Element]]]:
-    """Yield each primitive's ID and recurring monitors. A primitive's monitors override its template's, by role."""
+    """Yield each primitive's ID and recurring monitors.
+
+    Monitors of the primitive's template are included, unless the primitive defines its own monitor for the same role.
+    """
     section = document.section("resources")
     if section is None:
         return

@@ -20,7 +20,8 @@ _QUERY_S = 5.0
 
 
 def known_locally() -> dict[str, str]:
-    """Map each node address that is known without querying the cluster to a description for messages.
+    """Return the node addresses that are known without querying the cluster, each with a description to use in
+    messages.
 
     These are this node's permanent IP addresses, and the cluster link addresses in its ha.cf and corosync.conf.
     """
@@ -54,7 +55,10 @@ def known_to_cluster(client: Client) -> dict[str, str]:
 
 
 def _query(node: str) -> dict[str, str]:
-    """Return a member's permanent addresses, or none if it runs an older version or rejects this user's commands."""
+    """Ask a cluster member for its permanent IP addresses.
+
+    The result is empty if the member runs an older version or rejects this user's commands.
+    """
     output = io.BytesIO()
     try:
         through_cluster(node, [sys.executable, "-I", "-m", entry_points.NODE_ADDRESSES], _QUERY_S, b"", output)

@@ -16,7 +16,10 @@ _UNORDERED = ("nvpair", "fencing-level")
 
 
 def significant_ids(configuration: Element) -> frozenset[str]:
-    """Return the IDs that an id-ref, a tag or an ACL refers to. Other nested IDs are arbitrary."""
+    """Return the IDs that matter when configurations are compared: those that an id-ref, a tag or an ACL refers to.
+
+    The IDs of other nested elements can differ without changing the meaning.
+    """
     found: set[str] = set()
     for each in _REFERRING(configuration):
         names = ("id",) if each.tag == "obj_ref" else ("id-ref", "reference", "ref")
@@ -43,7 +46,7 @@ def _is_void(element: Element, significant: frozenset[str]) -> bool:
 
 
 def _form(element: Element, significant: frozenset[str]) -> object:
-    """Return a value that is equal for equivalent elements."""
+    """Return a normalised form of an element for comparison. Elements with the same meaning have equal forms."""
     attributes = dict(element.items())
     if element.tag not in _NAMED and attributes.get("id") not in significant:
         attributes.pop("id", None)

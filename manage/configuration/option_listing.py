@@ -49,7 +49,10 @@ _TYPES = {"time_of_day": "string"}
 
 
 def _listed(kind: OptionList) -> Iterator[tuple[str, Setting]]:
-    """Yield each option once per name, omitting internal options."""
+    """Yield (name, option) for each public option in a category.
+
+    An option with several names is yielded for each name.
+    """
     for option in kind.options:
         for name in () if option.private else option.names:
             yield name, option

@@ -15,7 +15,7 @@ _NOT_USED = frozenset({"clone.promotable", "template.kind"})
 
 
 def classic_lines(reports: Iterable[Report]) -> list[str]:
-    """Return the output lines for the reports, using Pacemaker's wording where it has one."""
+    """Format configuration errors and warnings as `crm_verify` output, using Pacemaker's wording where possible."""
     lines: list[str] = []
     for report in reports:
         lines.append(f"{report.severity}: {_sentence(report)}")

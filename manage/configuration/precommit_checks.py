@@ -18,9 +18,10 @@ from manage.configuration.working_copy import WorkingCopy
 
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
-    """Return the errors and warnings for a working copy, followed by the results of the resource checks in `agents`.
+    """Validate a working copy of the CIB and return its errors and warnings.
 
-    With `since_base`, errors that predate the changes become warnings, and warnings that predate them are omitted.
+    `agents` holds results of the resource agent checks, which are appended. If `since_base` is true, errors that
+    existed before the user's edits become warnings, and warnings that existed before are omitted.
     """
     # The working copy is not a file, so line numbers would be meaningless.
     reports = [report.at(0, report.column) for report in _reports(copy.cib)] + (agents or [])
@@ -40,7 +41,10 @@ def _reports(cib: Element) -> list[Report]:
 
 
 def stopped_by(copy: WorkingCopy, backend: Backend) -> list[str]:
-    """Return the running resources that the working copy removes, except those deleted explicitly with force."""
+    """Return the running resources that a commit of the working copy would remove from the configuration.
+
+    Resources that the user explicitly deleted with force are omitted.
+    """
     return (
         removed_running_primitives(copy.base, copy.root, copy.confirmed_removals) if backend.live else []
     )  # a file runs nothing

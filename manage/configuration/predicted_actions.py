@@ -26,7 +26,7 @@ def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
 
 
 def steps_of(data: Document | bytes) -> list[PlannedStep]:
-    """Return the steps that the cluster would take."""
+    """Return the resource changes, such as starts and moves, that the scheduler plans for the CIB in `data`."""
     return _steps(_outcome_of(data))
 
 
@@ -88,7 +88,9 @@ def prediction_of(
 
 
 def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[PlannedStep]:
-    """Return the steps that interrupt a running resource and were not already planned before a change."""
+    """Return the steps of `plan` that interrupt a running resource and are not already in the earlier plan,
+    `before`.
+    """
     return [step for step in plan if step.interrupts and step not in before]
 
 

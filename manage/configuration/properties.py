@@ -11,7 +11,10 @@ PROPERTY_DEFAULTS = {name: option.default for name, option in OPTION_BY_NAME.ite
 
 
 def property_value(copy: WorkingCopy, name: str) -> str | None:
-    """Return a cluster property's unconditional value or its default, or None if the property is unknown."""
+    """Return the configured value of a cluster property, ignoring values that depend on a rule.
+
+    If the property is not set, return its default, or None if the property is unknown.
+    """
     option = OPTION_BY_NAME.get(name)
     values = values_of(copy.root.iterchildren("crm_config"), "cluster_property_set", BOOTSTRAP_OPTIONS)
     names = (name,) if option is None else option.names

@@ -29,9 +29,7 @@ from manage.configuration.sections import RESOURCES, configuration_in, kind_of, 
 
 
 class FullScope:
-    """Selects the whole configuration for `ReferenceUpdater`, which updates constraints when resources change
-    parent.
-    """
+    """A scope that makes `ReferenceUpdater` examine every constraint and tag in the configuration."""
 
     def __init__(self, document: Tree) -> None:
         self._document = document
@@ -47,15 +45,13 @@ class FullScope:
 
 
 class ObjectScope:
-    """Limits the update of constraints and tags to those that one newly added object can affect.
+    """A scope that makes `ReferenceUpdater` examine only the constraints and tags that one new object can affect.
 
-    This keeps the cost per line constant when a long configuration is entered.
+    The time needed to add an object therefore does not grow with the size of the configuration.
     """
 
     def __init__(self, index: NameIndex, name: str, members: tuple[str, ...]) -> None:
-        """Create the scope of the reference updates for the new object `name`, which contains the resources in
-        `members`.
-        """
+        """Create the scope for a new configuration object with the ID `name` and the member resources `members`."""
         self._index, self._name, self._members = index, name, members
 
     def nesting(self) -> Nesting:
@@ -96,7 +92,9 @@ class ObjectScope:
         return bool(moved) and (bool(index.with_patterns()) or any(index.is_referenced(name) for name in moved))
 
     def _moved_names(self) -> list[str]:
-        """Return the IDs and templates of the resources that move into the new object."""
+        """Return the IDs of the resources that become part of the new group or clone, and the IDs of their
+        templates.
+        """
         wholes = (whole for name in self._members for whole in self._index.all_with_id(name) if whole.tag in RESOURCES)
         moved = (each for whole in wholes for each in (whole, *objects_in(whole)))
         return [name for each in moved for name in (each.get("id"), each.get("template")) if name]
@@ -107,17 +105,18 @@ class ObjectScope:
 
 
 class ReferenceUpdater:
-    """Updates references to resources that change their parent. Create it before a change; call
-    `update_references` after.
+    """Updates constraints, tags and ACLs when resources move into or out of a group or clone.
+
+    Create the updater before the change, and call `update_references` afterwards.
     """
 
     def __init__(
         self, document: Tree, scope: ObjectScope | None, *, may_add: bool = True, equips: bool = False
     ) -> None:
-        """Record the hierarchy and references before the change.
+        """Record the resource hierarchy and the references to resources before the configuration is changed.
 
-        `may_add` allows new constraints; it is false when a text replaces the whole configuration. `equips` copies a
-        parent's constraints to a member that leaves it.
+        If `may_add` is false, the updater creates no constraints. This is used when the whole configuration is being
+        replaced. If `equips` is true, a resource that leaves a group or clone gets copies of that parent's constraints.
         """
         self._document, self._may_add, self._equips = document, may_add, equips
         self._scope = scope or FullScope(document)
@@ -161,8 +160,10 @@ class ReferenceUpdater:
         return (element.get("id", ""), name) in self._named
 
     def _successors(self, primitives: list[str]) -> list[str]:
-        """Return the given primitives, replacing them by their outermost group or clone where that contains
-        no others.
+        """Return the resource IDs by which constraints should now refer to the given primitives.
+
+        A primitive is represented by the outermost group or clone that consists only of primitives from the list. If
+        there is none, the primitive's own ID is used.
         """
         after, all_of_them = self._after, set(primitives)
         wholes = (
@@ -195,7 +196,10 @@ class ReferenceUpdater:
                 self._add(made, element, heir)
 
     def _add(self, made: Element, model: Element, name: str) -> None:
-        """Add a copy of a constraint or permission with unique IDs, unless an equivalent one exists."""
+        """Add `made`, a copy of the constraint or ACL permission `model` for the resource `name`, to the configuration.
+
+        The copy is given unique IDs. It is not added if an equivalent element already exists.
+        """
         section = parent_of(model)
         assert section is not None
         if any(_comparison_key(each) == _comparison_key(made) for each in self._naming(name, children(section))):
@@ -215,7 +219,11 @@ class ReferenceUpdater:
     # --- a member leaves a container that stays, or joins a group
 
     def _handle_departed_members(self, container: str) -> None:
-        """Copy a parent's dependencies to the members that left it, or report that they no longer apply."""
+        """Handle the resources that have left a group or clone.
+
+        Each constraint of the former parent is either copied to these resources, or the user is notified that it no
+        longer applies to them.
+        """
         before, after = self._before, self._after
         gone = [name for name in before.primitives(container) if name in after]
         gone = [name for name in gone if container not in after.containers(name)]
@@ -238,8 +246,8 @@ class ReferenceUpdater:
     def _join(self, name: str) -> None:
         """Remove the constraints that became redundant when the resource `name` joined a group.
 
-        These are the constraints that the group implies, and the copies of the group's constraints that the resource
-        got when it left earlier.
+        A constraint is redundant if group membership implies it. If the resource left the same group earlier, the
+        copies of the group's constraints that it received then are also redundant.
         """
         after = self._after
         group = next((each for each in after.containers(name) if after[each].tag == "group"), "")
@@ -261,8 +269,8 @@ class ReferenceUpdater:
         return any(made is not None and _comparison_key(made) == _comparison_key(element) for made in copies)
 
     def _among_members(self, constraint: Element, whole: str) -> None:
-        """Remove a constraint between members of the same parent resource if it is redundant, and otherwise warn about
-        it.
+        """Handle a constraint between members of the same parent resource: remove it if it is redundant, or else warn
+        about it.
         """
         if self._is_implied(constraint):
             self._document.remove(constraint)
@@ -317,10 +325,10 @@ class ReferenceUpdater:
                 self._document.insert(element, clone(part))
 
     def _is_newly_hidden(self, element: Element, name: str, used: set[str]) -> bool:
-        """Return whether this change made a constraint or tag refer to a resource inside a clone.
+        """Return whether the configuration change made a constraint or tag refer to a resource inside a clone.
 
-        `used` holds the names that constraints refer to. A tag that no constraint uses serves only commands, and so may
-        refer to any resource.
+        Constraints cannot refer to such a resource, even through a tag. A tag therefore counts only if it is in `used`,
+        the names that constraints refer to. Other tags may list any resource.
         """
         if self._after.constraint_target(name) == name:
             return False
@@ -344,7 +352,10 @@ class ReferenceUpdater:
 
 
 def pattern_changes(constraint: Element, old: str, new: str) -> list[str]:
-    """Return a notice if a resource's new top-level ID changes whether a constraint's pattern matches it."""
+    """Return a notice if a constraint's `rsc-pattern` starts or stops matching a resource.
+
+    `old` and `new` are the IDs of the top-level resource before and after the change.
+    """
     held, holds = matches(constraint, old), matches(constraint, new)
     if held and not holds:
         return [f"{_title(constraint)} cannot be updated automatically: its pattern matches {old}, but not {new}"]
@@ -361,7 +372,7 @@ def _is_anti_colocation(element: Element) -> bool:
 
 
 def _heirs_in(reference: Reference, heirs: list[str]) -> list[str]:
-    """Return the former members that replace a removed group or clone in a reference."""
+    """Return the former members of a removed group or clone that a reference to it should name instead."""
     if reference.attribute == "with-rsc" and not _is_anti_colocation(reference.element):
         return heirs[:1]  # The former members may now run on different nodes.
     holder = parent_of(reference.element)

@@ -50,10 +50,10 @@ class Reference(Struct, frozen=True):
         return next((value for each in _MARKS.get(self.attribute, ()) if (value := holder.get(each))), "")
 
     def replace_with(self, document: Tree, names: list[str]) -> None:
-        """Make the reference point to `names` instead.
+        """Make the reference point to the objects in `names`.
 
-        Only an entry of a resource set or tag can be replaced by several names or by none. A resource set that becomes
-        empty is removed.
+        `names` must hold exactly one ID, unless the reference is an entry of a resource set or tag. A resource set that
+        becomes empty is removed.
         """
         if len(names) == 1:
             document.set_attribute(self.element, self.attribute, names[0])
@@ -150,7 +150,10 @@ def drop_references(document: Tree, identifier: str) -> list[str]:
 
 
 def _drop_from(document: Tree, element: Element, identifier: str) -> bool:
-    """Remove an element's references to an object. Return True if the element is now meaningless."""
+    """Remove the references to an object from a constraint, tag or ACL.
+
+    Return True if too little remains to keep the element.
+    """
     for reference in references_of(element):
         if reference.name == identifier:
             if not reference.is_listed:

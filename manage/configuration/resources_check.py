@@ -42,9 +42,9 @@ def check_for_cluster(
 
 
 def check_for_file(copy: WorkingCopy, *, whole: bool = False) -> list[Report]:
-    """Check resources in a file, which may be meant for other machines.
+    """Check the resource definitions in a CIB file. The problems found never block a change to the file.
 
-    A missing agent is therefore only a warning, and no report prevents a change to the file.
+    A missing agent is only a warning, because the file may be meant for other machines.
     """
     reports = check_agents(copy, None, whole=whole)
     return [each if whole and each.code != "agent.missing" else as_warnings([each])[0] for each in reports]

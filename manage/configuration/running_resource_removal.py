@@ -29,7 +29,10 @@ def removed_running_primitives(before: Element, after: Element, agreed: Collecti
 
 
 class RemovalEffect(Struct, frozen=True):
-    """Messages, without a full stop, that predict what happens to removed running resources."""
+    """Messages that predict what happens to running resources when they are removed from the configuration.
+
+    The messages do not end with a full stop.
+    """
 
     of_all: str
     of_those_left: str = ""
@@ -37,7 +40,10 @@ class RemovalEffect(Struct, frozen=True):
 
 
 def predict_removal(names: list[str], after: Document, decision: TransitionSummary | None = None) -> RemovalEffect:
-    """Predict whether removed resources will stop, running the scheduler unless `decision` is given."""
+    """Predict whether running resources will be stopped after they are removed from the configuration.
+
+    `decision` is an existing scheduler result to use. Without it, the scheduler is run.
+    """
     try:
         decision = decision or summary_of(after)
     except CibError:

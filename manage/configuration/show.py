@@ -111,7 +111,7 @@ def text_of(
 
 
 def _in_its_section(copy: Element, element: Element) -> Element:
-    """Wrap a set of defaults in its section, which distinguishes rsc_defaults from op_defaults."""
+    """Wrap the copy of a set of defaults in an `rsc_defaults` or `op_defaults` element, to show which kind it is."""
     section = parent_of(element)
     if element.tag != "meta_attributes" or section is None:
         return copy

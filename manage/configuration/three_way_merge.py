@@ -25,9 +25,10 @@ def merge_three_way(
 ) -> Element | None:
     """Merge two independently changed versions of the XML element `old`.
 
-    None represents an absent element, and `around` is the parent's tag. A conflict is resolved by taking only the
-    smallest conflicting part from the side `winner`. Raises `ConflictingEdits` if there is a conflict and no winner is
-    given.
+    A version is None if the element does not exist in it. `around` is the tag of the parent element.
+
+    If the versions conflict, `winner` selects the side that takes precedence, for the conflicting part only. Without a
+    winner, a conflict raises `ConflictingEdits`.
     """
     try:
         return _merge(old, theirs, yours, around, winner)

@@ -29,7 +29,7 @@ from manage.language.xml_building import Context
 
 
 class OperatorState(Struct, frozen=True):
-    """A setting that was made in the cluster and not by an applied file."""
+    """A setting, such as standby, that was made in the running cluster rather than by `crm configure apply`."""
 
     kind: Literal["setting", "secret", "move", "attribute"]
     """`setting` is maintenance, standby or a target role. `attribute` is a node attribute or custom property."""
@@ -42,7 +42,7 @@ class OperatorState(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """A noun phrase such as `standby=on of n1`."""
+        """A description of the setting for use in messages, such as `standby=on of n1`."""
         if self.kind == "secret":
             return f"the secret {self.name} of {self.object}"
         if self.kind == "move":
@@ -51,7 +51,10 @@ class OperatorState(Struct, frozen=True):
 
 
 class UndeclaredValues:
-    """Completes the configuration in `new`, which came from a file, with values from the configuration `old`."""
+    """Preserves run-time values, such as standby or agent state, when a file replaces the configuration.
+
+    The values are copied from the current configuration, `old`, into the file's configuration, `new`.
+    """
 
     def __init__(self, old: Element, new: WorkingCopy) -> None:
         self._old, self._new, self._document = old, new, new.document
@@ -64,7 +67,10 @@ class UndeclaredValues:
         """The file's values that were ignored because the cluster maintains them."""
 
     def keep_for_load(self) -> None:
-        """Restore the cluster's own values where they are missing, and only report lost operator state."""
+        """Preserve the values that the cluster maintains itself when `crm configure load` replaces the configuration.
+
+        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`.
+        """
         for each, declared in [(each, self._declared(each.holder, each)) for each in self._values]:
             if each.owner in (Owner.CLUSTER, Owner.AUTOMATIC) and declared is None:
                 self._copy(each, each.holder)
@@ -73,9 +79,10 @@ class UndeclaredValues:
         self._keep_constraints(keeps_moves=False)
 
     def keep_for_apply(self, *, discard: bool) -> None:
-        """Keep the cluster's own values, and all others that the file does not set.
+        """Copy the current run-time values into the configuration that `crm configure apply` will write.
 
-        `discard` drops maintenance, standby, target roles and moves.
+        Values that the cluster maintains itself are always kept. Other run-time values are kept unless the file sets
+        them. If `discard` is true, maintenance, standby, target roles and move constraints are dropped.
         """
         undeclared = [each for each in self._values if not each.is_applied or each.owner is Owner.CLUSTER]
         self._prepare_declared({(each.key, each.value) for each in undeclared})
@@ -88,7 +95,11 @@ class UndeclaredValues:
         self._keep_constraints(keeps_moves=not discard)
 
     def _prepare_declared(self, undeclared: set[tuple[tuple[Holder, str, str], str]]) -> None:
-        """Remove the file's copies of cluster state, and mark the values that the file introduces."""
+        """Prepare the file's configuration before the current run-time values are copied into it.
+
+        Values that the cluster maintains itself are removed from it. Values that the file introduces get an ID that
+        identifies them as written by `apply`.
+        """
         of_cluster = {each.key for each in self._values if each.owner is Owner.CLUSTER}
         for each in list(owned_values(self._new.root)):
             is_new = (each.key, each.value) not in undeclared
@@ -105,7 +116,11 @@ class UndeclaredValues:
                 self._document.remove(constraint)
 
     def _destinations(self, value: OwnedValue, *, discard: bool) -> list[Holder]:
-        """Return the holders that receive a current value, and report the value if it is lost."""
+        """Return the resources, nodes or option sections of the new configuration to which a current value must be
+        copied.
+
+        If the new configuration drops or overrides the value, add it to `lost`.
+        """
         declared = self._declared(value.holder, value)
         if declared == value.value:
             return []
@@ -128,7 +143,10 @@ class UndeclaredValues:
         return found
 
     def _departed_members(self, value: OwnedValue) -> list[str]:
-        """Return the primitives that inherited a value from a parent which they leave, for example by its renaming."""
+        """Return the primitives that would lose an inherited value because they leave the group or clone that sets it.
+
+        This also happens when the group or clone is renamed.
+        """
         parent, found = value.holder[1], []
         for name in self._old_nesting.primitives(parent):
             lineage = (*self._nesting.containers(name), name)
@@ -143,13 +161,19 @@ class UndeclaredValues:
         return any(self._declared(("resource", name), value) not in (None, value.value) for name in resources)
 
     def _declared(self, holder: Holder, value: OwnedValue) -> str | None:
-        """Return the new configuration's unconditional value for the same setting on `holder`."""
+        """Return the value that the new configuration gives to a setting, ignoring values that depend on a rule.
+
+        `value` identifies the setting. `holder` is the resource, node or option section to look in.
+        """
         if holder not in self._holders:
             return None
         return values_of([self._holders[holder]], tag_of(value.attribute_set), BOOTSTRAP_OPTIONS).get(value.name)
 
     def _copy(self, value: OwnedValue, holder: Holder) -> None:
-        """Add a value to a holder. IDs are preserved, because drills and agents find their values by ID."""
+        """Copy a current value to a resource, node or option section (`holder`) of the new configuration.
+
+        IDs are preserved, because drills and agents find their values by ID.
+        """
         if not holder[1]:
             self._holders[holder] = section_for(self._document, "", holder[0])
         if (element := self._holders.get(holder)) is None:

@@ -23,7 +23,10 @@ from manage.language.secret_values import shown
 
 
 class Owner(Enum):
-    """The usual writer of a value, which determines whether a file can change or remove it."""
+    """Who normally sets a configuration value, for example the cluster itself or an administrator.
+
+    This determines whether applying a configuration file can change or remove the value.
+    """
 
     CLUSTER = auto()
     """Live state of the cluster or an agent. A copy in a file is outdated."""
@@ -55,7 +58,10 @@ _APPLIED = re.compile(r"-applied-[0-9a-f]{8}$")
 
 
 class OwnedValue(Struct, frozen=True):
-    """An unconditional nvpair that a file does not necessarily control."""
+    """An nvpair that the cluster, an agent or an administrator may set at run time, such as `standby`.
+
+    Applying a configuration file does not necessarily overwrite it. Values that depend on a rule are not included.
+    """
 
     holder: Holder
     attribute_set: Element
@@ -71,20 +77,20 @@ class OwnedValue(Struct, frozen=True):
 
     @property
     def applied_id(self) -> str:
-        """The nvpair ID which records that `apply` wrote this value.
+        """The ID that `crm configure apply` gives this nvpair, so that it can later recognise the value as its own.
 
-        The ID includes a checksum, because other tools change a value without changing its ID.
+        The ID includes a checksum, which reveals whether another tool has changed the value since.
         """
         return f"{self.plain_id}-applied-{crc32(shown(self.name, self.value).encode()):08x}"
 
     @property
     def plain_id(self) -> str:
-        """The nvpair ID without the suffix of `applied_id`."""
+        """The nvpair ID without the `-applied-CHECKSUM` suffix that `crm configure apply` adds."""
         return _APPLIED.sub("", self.pair.get("id", ""))
 
     @property
     def is_applied(self) -> bool:
-        """Whether the value came from an applied file."""
+        """Whether `crm configure apply` wrote this value."""
         return self.pair.get("id") == self.applied_id
 
     @property
@@ -98,7 +104,7 @@ class OwnedValue(Struct, frozen=True):
 
 
 def holders_of(configuration: Element) -> dict[Holder, Element]:
-    """Return the elements whose attribute sets can contain owned values."""
+    """Return the resources, nodes and option sections that can contain values set at run time (see `OwnedValue`)."""
     found = {(tag_of(each), ""): each for each in configuration.iterchildren("crm_config", "rsc_defaults")}
     for each in configuration.iter("node", "template", *RESOURCES):
         found["node" if each.tag == "node" else "resource", object_id(each)] = each
@@ -106,7 +112,10 @@ def holders_of(configuration: Element) -> dict[Holder, Element]:
 
 
 def owned_values(configuration: Element) -> Iterator[OwnedValue]:
-    """Yield the values that have an `Owner`. All other values, and all conditional ones, belong to the file."""
+    """Yield the values that the cluster, an agent or an administrator may have set at run time.
+
+    All other values, including any that depend on a rule, are controlled by the file given to `crm configure apply`.
+    """
     holders = {element: key for key, element in holders_of(configuration).items()}
     for attribute_set in configuration.iter(
         "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"

@@ -20,7 +20,8 @@ _ADDRESS_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 def check_addresses(copy: WorkingCopy, node_addresses: Callable[[], Mapping[str, str]]) -> list[Report]:
     """Return an error for each newly configured virtual IP that is already one of a node's own addresses.
 
-    The callback `node_addresses` maps those addresses to descriptions. It is called only if a virtual IP is new.
+    The callback `node_addresses` returns the nodes' addresses, each with a description. It is called only if the
+    configuration has a new virtual IP.
     """
     known = virtual_ips(copy.base)
     new = {ip: resource for ip, resource in virtual_ips(copy.cib).items() if ip not in known}

@@ -68,7 +68,7 @@ _NAMING_RESOURCES = (Container, Bundle, Constraint, Tag, RawXml)
 
 
 class Loading(Struct):
-    """The state of a bulk load into a working copy."""
+    """Temporary state that is kept while several configuration objects are loaded into a working copy together."""
 
     former: dict[str, Element] = field(default_factory=dict)
     """The previous versions of replaced objects, by name. Redefined objects reuse their internal IDs."""
@@ -83,16 +83,17 @@ class Loading(Struct):
 class WorkingCopy:
     """An editable copy of a CIB, together with the original that it was read from.
 
-    All changes must go through the methods of `document`, so that its journal is complete. Each public method either
-    succeeds entirely, or raises LanguageError and changes nothing.
+    Make all changes through the methods of `document`, which records them in a change journal. Each public method
+    either succeeds entirely, or raises LanguageError and changes nothing.
     """
 
     def __init__(
         self, cib: Element, is_running: Callable[[str], bool] | None = None, *, with_status: bool = True
     ) -> None:
-        """Copy `cib` for editing. `is_running` is used to reject changes that would orphan an active resource.
+        """Copy `cib` for editing.
 
-        Without `with_status`, the copy gets an empty status section, which saves most of the work for a large CIB.
+        The callback `is_running` reports whether a resource is active, so that changes that would orphan it can be
+        rejected. If `with_status` is false, the status section is not copied, which is much faster for a large CIB.
         """
         self.base = cib
         copy = clone(cib) if with_status else without_status(cib)
@@ -192,7 +193,9 @@ class WorkingCopy:
 
     @property
     def is_untouched(self) -> bool:
-        """Whether a reload would lose nothing: no changes, pending comments or undo history."""
+        """Whether the working copy can be reloaded without losing edits, undo history or comments that the user has
+        entered.
+        """
         return not self._done and not self._undone and not self._pending_comments and not self.changed
 
     @property
@@ -293,7 +296,7 @@ class WorkingCopy:
             self.notices += warnings_for_object(thing)
 
     def discard_pending_comments(self) -> None:
-        """Discard pending comments, because they were not immediately followed by an object."""
+        """Discard the comment lines that the user entered but did not follow with an object definition."""
         self._pending_comments = []
 
     def put(self, thing: ConfigurationObject, update: bool = False) -> Element:
@@ -526,7 +529,10 @@ class WorkingCopy:
         self.drop_empty_topology()
 
     def empty_sections(self, nodes: bool = False) -> None:
-        """Empty all sections except `nodes`, or only that section. Call `drop_empty_topology` afterwards."""
+        """Empty all configuration sections except the nodes section. If `nodes` is true, empty only the nodes section.
+
+        This can leave an empty fencing topology, which the caller must remove with `drop_empty_topology`.
+        """
         for section in children(self.root):
             if (section.tag == "nodes") == nodes:
                 for child in list(section):

@@ -19,7 +19,7 @@ from pengine.unpack import unpack_element
 
 
 class NewRisk(Struct, frozen=True):
-    """A node failure that would leave services down only after the change."""
+    """A risk that a configuration change introduces: the failure of a node would now leave additional services down."""
 
     node: str
     services: list[str]
@@ -38,7 +38,10 @@ def settled(cib: Element, now: int) -> Element:
 
 
 def new_risks(before: Element, after: Element, evidence: Evidence, now: int) -> list[NewRisk]:
-    """Compare the loss of each online node in two settled CIBs. Raises Failure."""
+    """Return the node failures that would leave a service down with the CIB `after`, but not with the CIB `before`.
+
+    Pass CIBs that have no pending actions, as returned by `settled`. Raises Failure.
+    """
     old, new = (Forecaster(Document(each), evidence, now) for each in (before, after))
     found = []
     for node in new.nodes:

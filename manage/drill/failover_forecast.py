@@ -179,10 +179,10 @@ class Forecaster:
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
-        """Predict all failure scenarios.
+        """Predict the outcome of all failure scenarios.
 
-        `pairs` selects whether to include two nodes failing together. If it is None, those scenarios are included only
-        for a small cluster.
+        `pairs` selects whether to include the simultaneous failure of two nodes. If `pairs` is None, these scenarios
+        are included only for a small cluster.
         """
         left_out = list(self._limitations())
         losses = [self.predict_node_loss(name) for name in self.nodes]
@@ -385,9 +385,11 @@ class Forecaster:
         return replace(found, replica=detail, is_in_step=sync.has_all_data, sync=sync)
 
     def _sync_of(self, resource: str, node: str, ending: SimulationResult) -> tuple[Sync, str]:
-        """Return a promotable instance's replication state after a simulated failover, with an explanation.
+        """Return whether a promotable instance has current data after a simulated failover, as a state and an
+        explanation.
 
-        The state of a newly started instance is unknown: a bundle replica that moves keeps its name but not its data.
+        The state of a newly started instance is unknown. For example, a bundle replica does not take its data along
+        when it moves.
         """
         replica = self._replica_on.get((resource, node))
         is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.deeds)
@@ -408,9 +410,9 @@ class Forecaster:
             yield replace(fate, why=why)
 
     def _why_unpromoted(self, part: ServicePart, ending: SimulationResult) -> tuple[str, list[Remedy]] | None:
-        """Return the reason and advice if no surviving instance can be promoted.
+        """Explain why no surviving instance of a resource can be promoted, and suggest a fix.
 
-        The scheduler creates no actions for these instances, so its output does not explain this case.
+        The scheduler's output does not explain this case, because it contains no actions for these instances.
         """
         left = sorted(ending.places.nodes_of(part.name, promoted=False))
         if not (part.promoted and left):
@@ -441,7 +443,10 @@ class Forecaster:
                 )
 
     def _fence_test_result(self, fenced: Collection[str], lost: Collection[str]) -> tuple[str, int]:
-        """Return the result and time of the surviving nodes' last test of the devices that fence `fenced`."""
+        """Return the result and time of the last test of the fence devices for the node `fenced`.
+
+        Only tests by surviving nodes, those not in `lost`, are considered.
+        """
         targets = [name for name in fenced if devices_for(self._fencing, name)]
         if not targets:
             return ("watchdog" if fenced else ""), 0
@@ -489,7 +494,7 @@ class Forecaster:
             yield _with_problems(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
 
     def _link_failures(self) -> Iterator[Loss]:
-        """Predict the failure of each link, as seen from the local node. Links on the same interface fail together."""
+        """Predict the outcome if each of this node's cluster links fails. Links on the same interface fail together."""
         status = self._evidence.messaging
         heard: dict[str, set[str]] = {}
         for link in status.links if status is not None else ():
@@ -511,7 +516,9 @@ class Forecaster:
             yield replace(found, kind="link", names=(name,))
 
     def _split(self, cut: list[str], mend: Remedy) -> Loss:
-        """Predict a network partition in which the `cut` members keep running, each isolated from all other nodes."""
+        """Predict the outcome of a network partition that isolates each node in `cut` from all others while it keeps
+        running.
+        """
         near = [name for name in self._members if name not in cut]
         policy = self._cluster.quorum_policy
         if sum(self._has_quorum(side) for side in (near, *([name] for name in cut))) > 1:
@@ -537,9 +544,10 @@ class Forecaster:
         return _with_problems(found, RISK, [(remark, mend)])
 
     def _without_quorum(self, sides: list[list[str]]) -> Loss:
-        """Predict a network partition in which no side has quorum, by simulating each side separately.
+        """Predict the outcome of a network partition in which no side has quorum, by simulating each side separately.
 
-        A resource keeps running if its stop must wait for a stop on another side, because that side cannot be fenced.
+        A resource keeps running if it can stop only after a resource on another side has stopped. The other side cannot
+        be fenced, so that stop is never confirmed.
         """
         policy = self._cluster.quorum_policy
         # Each side needs a full scheduler run, which is too slow in a large cluster.
@@ -553,7 +561,8 @@ class Forecaster:
         return Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
 
     def _race(self, mend: Remedy) -> Loss:
-        """Assess a network partition that either side could win, as with two nodes or a quorum device.
+        """Predict the outcome of a network partition that either side could survive, as with two nodes or a quorum
+        device.
 
         Resource placement is not predicted.
         """
@@ -619,13 +628,16 @@ def promotion_risk(fate: Fate, promotion: Arrival) -> Trouble:
 
 
 def _advised(loss: Loss, remedies: Iterable[Remedy]) -> Loss:
-    """Return the scenario with `remedies` prepended to its advice."""
+    """Return a copy of a failure prediction with `remedies` added at the start of its suggested fixes."""
     every = tuple(dict.fromkeys((*remedies, *loss.remedies)))
     return replace(loss, remedies=every, mends=tuple(each.text for each in every))
 
 
 def _with_problems(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
-    """Return the scenario with `troubles` prepended and, if there are any, its severity raised to at least `level`."""
+    """Return a copy of a failure prediction with `troubles` added at the start of its problems.
+
+    Unless `troubles` is empty, the severity is raised to at least `level`.
+    """
     if not troubles:
         return loss
     remarks, mends = zip(*troubles, strict=True)
@@ -683,7 +695,9 @@ def _why_down(part: ServicePart, ending: SimulationResult) -> tuple[str, list[Re
 
 
 def _causes(view: PartView, *, promoted: bool) -> list[Reason]:
-    """Return the reasons why an instance cannot be placed or, if it has a node, cannot be started or promoted."""
+    """Return the reasons why a resource instance cannot be assigned to a node, or cannot be started or
+    promoted there.
+    """
     if impossible := next((each.impossible for each in view.actions if each.impossible and view.target), None):
         return impossible
     return [view.promotion] if promoted and view.promotion and view.target else view.causes

@@ -153,9 +153,10 @@ class FailoverSimulation:
         return ending
 
     def _without_moved_scores(self, state: ClusterState, ending: SimulationResult) -> ClusterState:
-        """Give the lowest promotion score to bundle replicas that have changed hosts.
+        """In the simulation, give the lowest promotion score to bundle replicas that have moved to another host.
 
-        The cluster discards their scores, and the score that the agent will set is not known.
+        A real cluster discards the score of a moved replica, and the new score that its agent will set cannot be
+        predicted.
         """
         moved = {
             node
@@ -177,9 +178,10 @@ class FailoverSimulation:
         return frozenset(found) if len(found) == len(set(lost)) else self._with_guests(found)
 
     def _unconnectable(self, state: ClusterState, connections: list[str]) -> ClusterState:
-        """Ban remote node connections from all members, as if every member had already failed to connect.
+        """Return the simulated cluster state with the given remote node connections banned from every member.
 
-        Simulating those failures would take one scheduler run per member.
+        The bans model an unreachable remote node. Simulating each member's failed connection attempt instead would take
+        one scheduler run per member.
         """
         bans = (
             LocationDefinition(f"lost-{name}-{node.name}", name, None, node.name, "-INFINITY", None, None, None, ())
@@ -314,9 +316,9 @@ def _record_action(ending: SimulationResult, action: Action, began: int, ended: 
 
 
 def _changed(state: ClusterState, changes: list[Change]) -> ClusterState:
-    """Return the state with `changes` applied.
+    """Return a copy of the simulated cluster state with `changes` applied.
 
-    Unchanged objects are reused, because the scheduler detects changes by identity.
+    Unchanged objects are shared with the original, because the scheduler uses object identity to detect changes.
     """
     down = {change.node_name for change in changes if isinstance(change, NodeDown)}
     written: dict[str, dict[str, ResourceHistory]] = {}

@@ -36,7 +36,7 @@ from manage.status.model import FencingView
 
 
 class Evidence(Struct, frozen=True):
-    """Observations from a running cluster. All fields are empty if the CIB comes from a file."""
+    """Observations from a running cluster that are used to predict failovers. All fields are empty for a CIB file."""
 
     starts: tuple[Starts, ...] = ()
     """The past resource operations that each member has recorded."""

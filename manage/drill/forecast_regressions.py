@@ -55,7 +55,10 @@ def answer_of(loss: Loss) -> DrillAnswer:
 
 
 def is_worse(now: DrillAnswer, before: DrillAnswer | None) -> bool:
-    """Return whether a scenario has regressed. `before` is None if the previous drill did not include it."""
+    """Return whether the predicted outcome of a failure scenario is worse than in the previous drill.
+
+    `before` is None if the previous drill did not include the scenario.
+    """
     if now.kind == "pair":  # Few clusters are designed to survive every double failure.
         return before is not None and now.level == WRONG != before.level
     if before is None:
@@ -98,10 +101,10 @@ class NightlyDrill:
         """The cached results of the regressed scenarios under each earlier configuration version."""
 
     def compared(self, before: Drilled | None, node: str, kept: Sequence[ArchivedVersion]) -> Drilled:
-        """Compare the predictions with those of the previous drill, `before`, and return the result of this drill.
+        """Return the result of this drill, marking the predictions that are worse than in the previous drill, `before`.
 
-        The node `node` stores the result and sends alerts about regressions. `kept` lists the archived configurations,
-        oldest first.
+        `node` is the node that stores the result and sends the alerts. `kept` lists the archived configurations, oldest
+        first, which are searched for the change that caused a regression.
         """
         earlier = {key_of(each): each for each in before.answers} if before is not None else {}
         answers = {
@@ -145,7 +148,11 @@ class NightlyDrill:
         )
 
     def _results_for_version(self, one: ArchivedVersion) -> dict[Key, DrillAnswer]:
-        """Simulate the regressed scenarios with an archived configuration and the current status. Raises Failure."""
+        """Simulate the failure scenarios that have become worse, using an archived configuration and the current
+        status.
+
+        Raises Failure.
+        """
         if one.head.version not in self._tried:
             document = self._document.copy()
             now, then = document.section("configuration"), configuration_in(one.file).section("configuration")
@@ -170,8 +177,9 @@ class NightlyDrill:
 
 
 def _carry_over_regression(now: DrillAnswer, before: DrillAnswer | None) -> DrillAnswer:
-    """If a failure scenario's severity is unchanged since the previous drill, keep the record of when and why it
-    worsened.
+    """Copy the time and cause of an earlier regression from a failure scenario's previous result to its new result.
+
+    They are copied only if the scenario's severity has not changed.
     """
     if before is None or now.level == WELL or now.level != before.level:
         return now
@@ -179,7 +187,10 @@ def _carry_over_regression(now: DrillAnswer, before: DrillAnswer | None) -> Dril
 
 
 def describe_regression(loss: Loss, before: DrillAnswer | None) -> str:
-    """Describe a regression as a phrase that follows `the loss of n1`."""
+    """Describe how the outcome of a failure has become worse.
+
+    The text continues a sentence such as `the loss of n1 ...`.
+    """
     now, reasons = answer_of(loss), forecast_output.reasons(loss)
     if down := [each for each in loss.down if before is None or each not in before.down]:
         whys = (each.why for each in loss.fates if each.service in down and each.why)
@@ -201,7 +212,10 @@ def _change(before: ArchivedVersion, after: ArchivedVersion) -> str:
 
 
 def _alert(told: Sequence[tuple[str, DrillAnswer]]) -> str:
-    """Return one alert text for all regressions, because a single change can affect every scenario."""
+    """Return the text of a single alert that covers all failure scenarios whose outcome has become worse.
+
+    They share one alert because a single configuration change can affect every scenario.
+    """
     causes: dict[str, list[str]] = {}
     for title, answer in told[:TRACED_MAX]:
         causes.setdefault(answer.cause, []).append(f"the loss of {title} {answer.how}")

@@ -41,9 +41,10 @@ class Votes(Struct, frozen=True):
     """See `Timeouts.device_arbitrates`."""
 
     def has_quorum(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
-        """Return whether the surviving nodes, `left`, have quorum if all other `members` fail at once.
+        """Return whether the cluster keeps quorum if only the nodes in `left` survive.
 
-        `voters` lists all nodes that count towards quorum, including offline ones.
+        All other current `members` are assumed to fail at the same time. `voters` lists all nodes that count towards
+        quorum, including offline ones.
         """
         has = self.total(left) + self.device
         expected = self.total(members) if self.shrinks else self.expected or self.total(voters) + self.device

@@ -71,9 +71,10 @@ class Tally(Struct):
 
 
 def _length(finding: Finding) -> tuple[int, int]:
-    """Return a sort key for choosing the simulation run that best illustrates a finding.
+    """Return a sort key for choosing the simplest simulation run that shows a problem.
 
-    Runs with few injected faults come first, except that a run without any fault is less informative.
+    Runs with fewer injected faults come first. A run with no injected fault is a poor example, so it is ranked as if it
+    had many.
     """
     return sum(each.is_fault for each in finding.chain) or len(KINDS), len(finding.chain)
 

@@ -15,9 +15,9 @@ _BEGINNING = 8
 
 
 def report(tally: Tally, seed: Played | None = None) -> Iterator[str]:
-    """Yield the lines of the report: the findings, then the scope of the simulation.
+    """Yield the report of a random drill: the problems found, followed by what was simulated.
 
-    If a single `seed` is given, list all its events first.
+    If the user asked to replay the run with one random `seed`, all events of that run are listed first.
     """
     for events in seed.chains if seed is not None else ():
         yield from chain(events)
@@ -34,7 +34,9 @@ def report(tally: Tally, seed: Played | None = None) -> Iterator[str]:
 
 
 def progress(tally: Tally) -> str:
-    """Return a one-line summary with the number of problems, the simulated time, the faults and the seeds."""
+    """Return a progress line with the simulated time and the numbers of problems, injected faults and
+    simulation runs.
+    """
     found = (
         ("No problems found") if not tally.found else f"{len(tally.found)} problem{'s' * (len(tally.found) != 1)} found"
     )
@@ -50,7 +52,10 @@ def chain(events: Sequence[Event]) -> Iterator[str]:
 
 
 def _finding(number: int, found: FindingGroup, seeds: int) -> Iterator[str]:
-    """Yield the lines for one finding. `seeds` is the total number of seeds, or 0 to omit the list of events."""
+    """Yield the report lines for one problem that a random drill found.
+
+    `seeds` is the total number of simulation runs. If it is 0, the events that led to the problem are omitted.
+    """
     finding = found.finding
     yield f"{number}. {finding.text}"
     if others := [name for name in found.subjects if name != finding.subject]:

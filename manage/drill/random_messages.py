@@ -20,10 +20,10 @@ KINDS: tuple[Kind, ...] = (
 
 
 class Request(Struct, frozen=True):
-    """A request for simulation runs with consecutive random seeds from `seed`, until `hours` of time have been
-    simulated.
+    """A request to the simulator to run random failure simulations until `hours` hours have been simulated.
 
-    At least one run is made.
+    The first run uses the random seed `seed`, and each further run uses the next number. There is always at least one
+    run.
     """
 
     cib: bytes
@@ -49,7 +49,10 @@ class Model(Struct, frozen=True, tag=True):
 
 
 class Unplayable(Struct, frozen=True, tag=True):
-    """The simulator's only message if it cannot simulate the configuration."""
+    """The message by which the simulator reports that it cannot simulate the configuration.
+
+    No other message is sent.
+    """
 
     text: str
 

@@ -18,7 +18,10 @@ from stonith.events import DevicesChanged
 
 
 class Durations:
-    """Estimates durations in milliseconds. An operation that was never observed is estimated as 0."""
+    """Estimates how long the steps of a recovery take, in milliseconds.
+
+    An operation that was never observed counts as 0.
+    """
 
     def __init__(self, in_status: Iterable[Timed], evidence: Evidence, fencing: DevicesChanged) -> None:
         self._evidence, self._fencing = evidence, fencing
@@ -29,7 +32,7 @@ class Durations:
             self._longest[key] = max(each.took_ms, self._longest.get(key, 0))
 
     def last(self, resource: str, node: str, task: str) -> Timed | None:
-        """Return the most recent successful run of an operation on a node, if any."""
+        """Return the most recent successful run of an operation on a node, or None if no such run is known."""
         return self._last.get((resource, node, task))
 
     def recovery_delay(self, *, remote: bool, fences: bool) -> int:
@@ -58,10 +61,10 @@ class Durations:
         return took + (0 if action.task == "monitor" else leading_integer(meta(action, "start_delay")) or 0)
 
     def _estimate_fencing(self, node: str, spared_ms: int) -> int:
-        """Estimate the time to fence a node.
+        """Estimate how long it takes to fence a node.
 
-        Use the duration of its last fencing, or the configured delays plus the device's last response time if that is
-        longer.
+        The result is the larger of two values: the duration of the node's last fencing, and the sum of the configured
+        delays and the fence device's last response time.
         """
         devices = single_devices(node, self._fencing.devices)
         if not devices:

@@ -23,7 +23,10 @@ from manage.status.config_change_summary import change_labels
 
 
 class ArchivedVersion(Struct, frozen=True):
-    """An archived configuration version. `before` is the node's previous version, or None if none is archived."""
+    """A configuration version from a node's CIB archive.
+
+    `before` is the preceding version, or None if it is not archived.
+    """
 
     file: StoredFile
     head: CibHead
@@ -39,7 +42,10 @@ def read_cib_header(file: StoredFile) -> CibHead:
 
 
 def archived_versions_in(heads: Sequence[tuple[StoredFile, CibHead]], zone: tzinfo) -> list[ArchivedVersion]:
-    """Return the distinct versions among archived CIBs. Both `heads` and the result are sorted newest first."""
+    """Return the distinct configuration versions in a CIB archive, newest first.
+
+    `heads` holds the headers of the archived files, and must also be sorted newest first.
+    """
     # If several files have the same version, the oldest is closest to the change.
     known = [(file, head) for (file, head), (_, older) in pairwise(heads) if head.version != older.version]
     known += heads[-1:]

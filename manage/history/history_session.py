@@ -84,7 +84,10 @@ class HistoryBrowser(Struct):
         self.nodes = tuple(names)
 
     def entries(self, since: float | None = None, until: float | None = None) -> Iterator[LogEntry]:
-        """Yield the log entries of the selected or given period in order, except excluded lines. Raises Failure."""
+        """Yield the log entries of a period in chronological order, omitting the lines that the user has excluded.
+
+        The period defaults to the one selected in the `crm history` session. Raises Failure.
+        """
         from_, to = self.frame
         left_out = [re.compile(each) for each in self.excluded]
         for entry in self._logged(from_ if since is None else since, to if until is None else until):

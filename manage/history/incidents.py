@@ -70,9 +70,10 @@ def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) 
 
 
 def merge_records(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
-    """Merge the incidents in `asked`, which maps each node to its records or an error message.
+    """Merge the incident records that several nodes returned for a period.
 
-    Raises Failure if there are only errors.
+    `asked` maps each node to its records, or to an error message if the query failed. Raises Failure if all queries
+    failed.
     """
     accounts = [each for each in asked.values() if isinstance(each, NodeIncidents)]
     missing = {node: each for node, each in asked.items() if isinstance(each, str)}
@@ -190,9 +191,10 @@ def availability(told: Incidents, services: Iterable[str]) -> Iterator[Availabil
 
 
 def _covered(spans: Iterable[tuple[int, int]], frame: Incidents) -> int:
-    """Return the total time that `spans` cover within the period, counting overlaps once.
+    """Return the total duration of the outages in `spans` that lies within the period `frame`, counting overlaps once.
 
-    Spans can overlap because the last successful monitor before an outage may precede the end of the previous outage.
+    Outages can overlap, because each is counted from the last successful monitor, which may have run before the
+    previous outage ended.
     """
     covered, reached = 0, frame.since
     for begin, given_end in sorted(spans):

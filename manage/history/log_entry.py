@@ -134,7 +134,10 @@ def read_entry(at: float, node: str, line: str) -> LogEntry:
 
 
 def _split_fields(said: str) -> tuple[str, str, dict[str, str]]:
-    """Split a message that `ipc.log.record` rendered into its text, event name and fields."""
+    """Split a formatted log message into its text, event name and structured fields.
+
+    See `ipc.log.record` for the format.
+    """
     place = len(said)
     for _ in range(_TAILS_TRIED):
         place = said.rfind(" [", 0, place)

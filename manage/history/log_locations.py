@@ -56,7 +56,7 @@ class NodeLogs(Struct, frozen=True):
 
 
 class HistorySource(Struct, frozen=True):
-    """The nodes and files from which history is read. `name` is `live` or the path of a report."""
+    """The logs and other files that `crm history` reads. `name` is `live` or the path of a cluster report."""
 
     name: str
     nodes: tuple[NodeLogs, ...]
@@ -65,11 +65,14 @@ class HistorySource(Struct, frozen=True):
 
     @property
     def live(self) -> bool:
-        """Whether the source is the local node rather than a report."""
+        """Whether history is read from the local node rather than from a cluster report."""
         return self.name == LIVE
 
     def close(self) -> None:
-        """Remove the unpacked files. Call this explicitly, because the process may exit without running finalisers."""
+        """Remove the files that were extracted from a cluster report.
+
+        Call this explicitly, because the process may exit without running finalisers.
+        """
         if self.unpacked is not None:
             self.unpacked.remove()
 

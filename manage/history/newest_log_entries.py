@@ -31,7 +31,7 @@ _QUIET = re.compile(r"^.{15,200}?\[\d+\]:?(?: \([^()]{1,100}\))?\s+(?:info|debug
 
 
 class Window(Struct, frozen=True):
-    """Log entries in chronological order. They are complete from the time `since` onwards."""
+    """An excerpt of a log, in chronological order. Entries before the time `since` may be missing from it."""
 
     entries: list[LogEntry]
     since: float
@@ -110,7 +110,10 @@ def _by_age(files: Sequence[StoredFile]) -> list[StoredFile]:
 def _seek_window(
     file: IO[bytes], kept: StoredFile, clock: TimestampParser, since: float, until: float, most: int
 ) -> tuple[IO[bytes], bool]:
-    """Return a stream positioned at the last `most` bytes of the period, and whether they cover the whole period."""
+    """Locate the last `most` bytes that a log holds for the period from `since` to `until`.
+
+    Return a stream positioned at the first of these bytes, and whether they cover the whole period.
+    """
     if is_packed(kept.name):
         return _unpacked(open_unpacked(file, kept.name), clock, until, most)
     check_encoding(file, kept.name)
@@ -123,9 +126,9 @@ def _seek_window(
 
 
 def _unpacked(file: IO[bytes], clock: TimestampParser, until: float, most: int) -> tuple[IO[bytes], bool]:
-    """Buffer the last `most` bytes before `until` from a compressed log, stopping at any damaged data.
+    """Decompress a log and keep the last `most` bytes that were written before the time `until`.
 
-    Return the buffer and whether it reaches back to the start of the file.
+    Return a buffer with these bytes, and whether it includes the start of the file. Reading stops at damaged data.
     """
     blocks: deque[bytes] = deque()
     kept = total = 0

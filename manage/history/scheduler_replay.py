@@ -31,7 +31,11 @@ class SchedulerReplay:
     """A scheduler run on a saved input, evaluated at its original time. Raises Failure if the input is invalid."""
 
     def __init__(self, kept: SavedInput, *, complete: bool = False) -> None:
-        """Run the scheduler. With `complete`, also compute the optional actions, which explanations need."""
+        """Run the scheduler on a saved input.
+
+        If `complete` is true, also compute the optional actions, which are needed to explain the placement of a
+        resource.
+        """
         root, _ = read_document(str(kept.path), read_input(kept))
         self._root = root
         try:
@@ -66,7 +70,10 @@ class SchedulerReplay:
         return prediction(self._cluster, planned_steps(self.summary), scores=scores, utilization=False)
 
     def text(self, *, details: bool, scores: bool) -> str:
-        """Return crm_simulate's output: the status and transition summary if `details`, and the scores if `scores`."""
+        """Format the scheduler run like crm_simulate.
+
+        `details` includes the cluster status and transition summary, and `scores` includes the allocation scores.
+        """
         writer = TextWriter(quiet=False)
         if details:
             writer.current_status(simulation_status(self._root, self._cluster), None)

@@ -86,7 +86,7 @@ def _is_duplicate(first: Happening, second: Happening) -> bool:
 
 
 def _merge(first: Happening, second: Happening) -> Happening:
-    """Merge two reports of the same event, preferring the one that names the user."""
+    """Merge two records of the same timeline event, preferring the record that says which user caused it."""
     told_by = tuple(dict.fromkeys((*first.told_by, *second.told_by)))
     fuller = first if first.user or not second.user else second
     return replace(fuller, at=first.at, told_by=told_by)

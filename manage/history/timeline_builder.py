@@ -48,7 +48,10 @@ class TimelineBuilder:
             self._others.append(found)
 
     def update_transitions(self, entry: LogEntry) -> None:
-        """Record a log entry in the already known transition that it belongs to. Other entries are ignored."""
+        """Update a transition in the timeline from a later log entry.
+
+        Entries that belong to no known transition are ignored.
+        """
         if entry.event in FAILURES:
             any(each.orders.record_failure(entry) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
         run = self._runs.get(entry.fields.get("transition", ""))
@@ -74,7 +77,10 @@ class TimelineBuilder:
         )  # fmt: skip
 
     def _view(self, entry: LogEntry) -> None:
-        """Record the nodes that joined or left cleanly. A lost node has its own log event."""
+        """Add timeline events for the nodes that joined or left cleanly in a membership change.
+
+        Nodes that were lost unexpectedly are logged separately and are not handled here.
+        """
         now = frozenset(_names(entry, "members"))
         before, self._members = self._members, now
         if before is None:
@@ -172,7 +178,10 @@ def _cib_changes(entry: LogEntry) -> str:
 
 
 def _console_request(entry: LogEntry) -> Happening | None:
-    """Return an event for an unsuccessful console request. Successful requests appear as configuration changes."""
+    """Return a timeline event for a web console request that did not succeed.
+
+    A successful request needs no event, because the timeline already shows it as a configuration change.
+    """
     fields = entry.fields
     if fields.get("outcome") in ("begun", "done"):
         return None
@@ -228,9 +237,10 @@ _RULES: dict[str, EventRule] = {
 def build_timeline(
     node: str, entries: Iterable[LogEntry], following: Callable[[], Iterable[LogEntry]]
 ) -> list[Happening]:
-    """Build the timeline of a node's log `entries`.
+    """Build a timeline from a node's log `entries`.
 
-    If a transition is unfinished, call `following` for later entries that contain its outcome.
+    If the entries end during a transition, the callback `following` supplies later log entries, from which the
+    transition's outcome is read.
     """
     telling = TimelineBuilder(node)
     for entry in entries:

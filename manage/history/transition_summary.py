@@ -33,7 +33,7 @@ class TransitionActions:
         self._unfenced: dict[str, None] = {}
 
     def record(self, entry: LogEntry) -> None:
-        """Record a resource operation or a fencing request. Ignore other events."""
+        """If a log entry records a resource operation or a fencing request, add that action to the transition."""
         if entry.event in ("fence.ordered", "fence.elsewhere"):
             targets = self._unfenced if entry.fields.get("action") == "on" else self._fenced
             targets[entry.fields.get("target", "a node")] = None

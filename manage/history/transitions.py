@@ -17,7 +17,8 @@ from manage.history.transition_summary import FAILURES, NAMED_MAX, TransitionAct
 class LoggedRun(Struct):
     """A transition as recorded in the controller's log.
 
-    In logs of earlier versions, `number` differs from the number of the input file.
+    `number` is the transition number. In logs from earlier releases, it is not the same as the number of the scheduler
+    input file.
     """
 
     number: int
@@ -52,7 +53,7 @@ class LoggedRun(Struct):
 
 
 class PastTransition(Struct, frozen=True):
-    """A saved scheduler input, and the execution of its transition if that is in the log."""
+    """A saved scheduler input, together with the logged result of its transition if the log contains one."""
 
     kept: SavedInput
     run: LoggedRun | None

@@ -29,7 +29,7 @@ FORMATS = (
 
 
 def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
-    """Detect the format of the files and convert them to a proposal for the working copy. Raises NotImported."""
+    """Detect the format of the files to import, and return the configuration proposed for them. Raises NotImported."""
     first = _format_of(sources[0])
     for source in sources[1:]:
         if (other := _format_of(source)) is not first:

@@ -37,7 +37,10 @@ class Place(Struct, frozen=True, order=True):
 
 
 class Verdict(Enum):
-    """How faithfully a setting was imported. The values are the preview's headings, in order."""
+    """How faithfully a setting was imported.
+
+    Each value is a section heading in the import preview, in display order.
+    """
 
     SAME = "Unchanged behaviour"
     DIFFERS = "Differs"
@@ -90,7 +93,7 @@ class NotImported(Failure):
 
 
 def format_preview_notes(proposal: Proposal) -> str:
-    """Format a proposal's files and notes as comments, so that the whole preview remains loadable."""
+    """Format the files and notes of an import preview as comments, so that the preview is still valid crm syntax."""
     lines: list[str] = []
     for file in proposal.files:
         lines += ["", f"{file.path}, on all nodes:"]

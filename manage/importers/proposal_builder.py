@@ -43,13 +43,16 @@ class ProposalBuilder:
         self._requirements[Requirement(node, test, otherwise)] = None
 
     def require_locally(self, test: str, otherwise: str) -> None:
-        """Require the shell command `test` to succeed on this node. A repeated command keeps its first message."""
+        """Add a check, to be run before the import, that the shell command `test` succeeds on this node.
+
+        `otherwise` is the error message. If the same command is added twice, the first message is used.
+        """
         self._local_tests.setdefault(test, otherwise)
 
     def file(self, path: str, text: str, mode: int) -> None:
-        """Add a file for the import to install on all nodes.
+        """Add a file that the import will install on all nodes.
 
-        It is identical everywhere, so that one node's backup can restore any other node.
+        All nodes get the same content, so that any node can be restored from another node's backup.
         """
         self._files.append(NodeFile(path, text, mode))
 
@@ -60,10 +63,10 @@ class ProposalBuilder:
         return identifier
 
     def free_id(self, *words: str, may_be_taken: bool = False) -> str:
-        """Return an unused ID made of `words`, with a numeric suffix if necessary.
+        """Join `words` into an unused configuration ID, adding a numeric suffix if necessary.
 
-        With `may_be_taken`, the reserved IDs are not avoided, so that importing the same file twice is detected as an
-        ID conflict.
+        If `may_be_taken` is true, the ID may equal one of the builder's reserved IDs. Importing the same file twice
+        then fails with an ID conflict instead of creating duplicates.
         """
         stem = self._to_id("-".join(words))
         while True:

@@ -43,7 +43,7 @@ def score_text(token: Token, or_attribute: bool) -> str:
 
 
 def canonical_role(token: Token, text: str) -> str:
-    """Return `text` unchanged if it is a role name in any case. Raises TransformError otherwise."""
+    """Check that `text` is a role name, ignoring case, and return it unchanged. Raises TransformError otherwise."""
     if text.lower() not in (role.lower() for role in ROLES):
         raise TransformError(f"'{text}' is not a role ({', '.join(ROLES)}){did_you_mean(text, ROLES)}", token)
     return text

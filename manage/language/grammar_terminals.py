@@ -184,7 +184,7 @@ _ORDER = {terminal.name: place for place, terminal in enumerate(TERMINALS)}
 
 
 def classify(word: str, following: str, accepted: list[str]) -> Terminal | None:
-    """Return the first accepted terminal that matches a word, or None."""
+    """Return the first grammar terminal in `accepted` that matches a word, or None."""
     for name in sorted((name for name in accepted if name in _ORDER), key=_ORDER.__getitem__):
         terminal = BY_NAME[name]
         if terminal.matches(word, following):
@@ -193,11 +193,11 @@ def classify(word: str, following: str, accepted: list[str]) -> Terminal | None:
 
 
 def labels(accepted: list[str]) -> list[str]:
-    """Return the distinct display labels of the accepted terminals."""
+    """Return the names under which error messages list the grammar terminals in `accepted`, without duplicates."""
     names = sorted((name for name in accepted if name in _ORDER), key=_ORDER.__getitem__)
     return list(dict.fromkeys(BY_NAME[name].label for name in names))
 
 
 def literals(accepted: list[str]) -> list[str]:
-    """Return the literal words of the accepted terminals."""
+    """Return the literal keywords that the grammar terminals in `accepted` match."""
     return list(dict.fromkeys(word for name in accepted if name in _ORDER for word in BY_NAME[name].words))

@@ -34,11 +34,14 @@ class Parser:
         """The value stack. An entry has several items if its rule is inlined into the parent."""
 
     def choices(self) -> list[str]:
-        """Return the terminals that have an action in the current state. Some may still fail after a reduction."""
+        """Return the terminals that the LALR table lists for the parser's current state.
+
+        Some of them may still turn out to be invalid as the next token. `accepts` returns the exact set.
+        """
         return [name for name in self._follow[self._states[-1]] if name.isupper() or name == END]
 
     def accepts(self) -> list[str]:
-        """Return the sorted names of exactly the terminals that are valid next."""
+        """Return the sorted names of the grammar terminals that are valid as the next token."""
         return sorted(name for name in self.choices() if self._can_accept(name))
 
     def feed(self, token: Token) -> None:

@@ -21,7 +21,10 @@ def logical_lines(text: str) -> list[tuple[int, str]]:
 
 
 def line_at(text: str, number: int, place: int) -> int:
-    """Return the physical line number of offset `place` in the logical line that starts at line `number`."""
+    """Return the line number in `text` of a character within a backslash-continued line.
+
+    The continued line starts at line `number`, and `place` is the character's offset in it.
+    """
     for line in text.splitlines()[number - 1 :]:
         length = len(line.rstrip())
         if place < length or not line.rstrip().endswith("\\"):

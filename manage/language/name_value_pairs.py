@@ -19,7 +19,7 @@ _NODE_HEALTH = "#health"
 
 
 def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
-    """Remove duplicate names, keeping the last value at the position of the first."""
+    """Remove duplicates from name/value pairs. A repeated name keeps its first position and its last value."""
     found: dict[tuple[str, str], Pair] = {}
     for pair in pairs:
         found[(pair.name, pair.reference)] = pair
@@ -27,11 +27,11 @@ def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
 
 
 def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
-    """Return why a name/value pair is invalid in a `keyword` clause such as `params`, or an empty string if it is
-    valid.
+    """Return why a name/value pair is invalid in a clause such as `params`, or an empty string if it is valid.
 
-    `before` is the preceding pair. A name without a value is allowed, for agent flags such as `verbose`. It is rejected
-    after another such name or after `NAME=`, where it is probably a comment or a value with a stray space.
+    A name without a value is allowed, for agent flags such as `verbose`. However, it is rejected if the preceding pair,
+    `before`, also has no value or has the form `NAME=`. The word is then probably part of a comment, or a value after a
+    stray space.
     """
     if pair.reference:
         return ""
@@ -48,9 +48,9 @@ def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
 
 
 def _can_lack_value(keyword: str, name: str) -> bool:
-    """Return whether a name may appear without a value in a `keyword` clause.
+    """Return whether a name may appear without `=VALUE` in a clause such as `params` or `meta`.
 
-    This is allowed for any agent parameter, and for known options because existing CIBs contain them in that form.
+    Any agent parameter may. Known options may too, because existing CIBs contain options without a value.
     """
     if keyword == "property":
         return name in OPTION_BY_NAME

@@ -95,9 +95,9 @@ def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -
 
 
 def _reject_placeholder(words: list[Word], keyword: str, line: str) -> None:
-    """Raise a syntax error at an unreplaced placeholder such as `<instance number>`, if the line has one.
+    """Raise a syntax error if the line contains a placeholder from an example, such as `<instance number>`.
 
-    The parser would otherwise blame the word that follows it.
+    Without this check, the error would point to the word after the placeholder.
     """
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
@@ -106,7 +106,10 @@ def _reject_placeholder(words: list[Word], keyword: str, line: str) -> None:
 
 
 def _reject_typographic_quote(words: list[Word], keyword: str, line: str) -> None:
-    """Report an opening typographic quote as the error, instead of the later word that failed to parse."""
+    """Raise a syntax error if the line contains an opening typographic (curly) quote.
+
+    Without this check, the error would point to a later word that failed to parse because of the quote.
+    """
     for word in words:
         value = word.text.partition("=")[2]
         if not word.quoted and (sign := typographic_quote(value)) and not typographic_quote(value.removeprefix(sign)):

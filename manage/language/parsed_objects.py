@@ -13,7 +13,9 @@ SetKind = Literal["params", "meta", "utilization", "attributes"]
 
 
 class Pair(Struct, frozen=True):
-    """A name with a value, a name alone, or a reference (`@id[:name]`) to a pair elsewhere."""
+    """An nvpair in crm syntax: `name=value`, a name without a value, or a reference (`@id[:name]`) to another
+    nvpair.
+    """
 
     name: str
     value: str | None = None
@@ -106,7 +108,7 @@ class Primitive(Struct, frozen=True):
 
 
 class Container(Struct, frozen=True):
-    """A group, clone or (old) master."""
+    """A group, a clone or a legacy master/slave resource."""
 
     keyword: str
     id: str
@@ -116,7 +118,10 @@ class Container(Struct, frozen=True):
 
 
 class BundleSection(Struct, frozen=True):
-    """A bundle's runtime, network or storage section, or a mapping inside one, with its attributes in order."""
+    """A bundle's container runtime, network or storage section, or a single port or storage mapping.
+
+    The attributes keep their original order.
+    """
 
     tag: str
     options: tuple[tuple[str, str], ...]
@@ -133,14 +138,18 @@ class Bundle(Struct, frozen=True):
 
 
 class ConstraintMember(Struct, frozen=True):
-    """A resource in a constraint; `mark` is its role or its action."""
+    """A resource named in a constraint. `mark` is the role or action that follows the colon, as in `db:promote`."""
 
     resource: str
     mark: str = ""
 
 
 class ResourceSet(Struct, frozen=True):
-    """A resource set. `mark` is the role or action of all members. An empty string means an unset attribute."""
+    """A resource set in a constraint.
+
+    `mark` is the role or action, such as `Promoted` or `start`, that applies to all members. Optional fields are empty
+    strings if the constraint does not specify them.
+    """
 
     members: tuple[str, ...]
     mark: str = ""
@@ -167,7 +176,8 @@ def _in_sets(sets: tuple[ResourceSet, ...]) -> list[str]:
 class Location(Constraint, frozen=True):
     """A location constraint.
 
-    It has one of `resource`, `pattern` or `sets`, and either `node` and `score`, or `rules`.
+    Exactly one of `resource`, `pattern` and `sets` selects the resources. The preference is given either by `node` and
+    `score`, or by `rules`.
     """
 
     resource: str = ""
@@ -246,9 +256,9 @@ class FencingLevel(Struct, frozen=True):
 
 
 def series_of(target_kind: str, target: str) -> str:
-    """Return a key that is equal for fencing levels that are numbered in one sequence.
+    """Return the key by which fencing levels are grouped for numbering. Each group is numbered separately.
 
-    Levels that target the same node attribute share a sequence, whatever the attribute's value.
+    The key is the level's target. For a target of the form `ATTRIBUTE=VALUE`, it is only the attribute name.
     """
     return target.partition("=")[0] if target_kind == "attr" else target
 

@@ -56,7 +56,10 @@ def _file_name(grammar: str) -> str:
 
 
 def _is_trusted(path: str) -> bool:
-    """Return whether the path is a regular file, and it and its directory are owned and writable only by this user."""
+    """Return whether a cache file is safe to load.
+
+    It must be a regular file. The file and its directory must belong to this user and be writable by nobody else.
+    """
     try:
         states = [os.lstat(place) for place in (path, os.path.dirname(path))]
     except OSError:

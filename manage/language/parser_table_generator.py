@@ -15,7 +15,10 @@ def make_tables(grammar: str, starts: tuple[str, ...]) -> Tables:
     """Compile a grammar with Lark and return its LALR tables as plain data."""
 
     class NoLexer(Lexer):
-        """A dummy lexer. The `grammar_terminals` module classifies words, so the grammar defines no token patterns."""
+        """A dummy lexer for Lark.
+
+        No real lexer is needed, because the `grammar_terminals` module turns words into tokens.
+        """
 
         __future_interface__ = True
 

@@ -39,9 +39,10 @@ def _colour(name: str) -> Callable[[str], str]:
 
 
 def coloured(names: Sequence[str]) -> Style:
-    """Build a style from the colours for keywords, IDs, names, values, references and scores.
+    """Build a syntax highlighting style from a list of colour names.
 
-    `normal` is uncoloured.
+    The colours apply, in order, to keywords, IDs, names, values, references and scores. The name `normal` means no
+    colour.
     """
     return Style(*map(_colour, names))
 
@@ -60,9 +61,10 @@ def style_for(display: str, colours: Sequence[str]) -> Style:
 
 
 class Writer(Struct, frozen=True):
-    """The settings for formatting objects in crm syntax.
+    """The settings for formatting configuration objects in crm syntax.
 
-    Internal IDs are shown only if they are in `referenced`. Values whose names match `obscure` are masked.
+    The ID of a nested element is shown only if it is listed in `referenced`. Values whose names match a pattern in
+    `obscure` are masked.
     """
 
     style: Style = PLAIN

@@ -6,7 +6,9 @@ import msgspec
 
 
 class Token(str):
-    """A word with its grammar terminal and its zero-based columns in the line."""
+    """A word of a configuration line, with the grammar terminal that it matches and its zero-based start and end
+    columns.
+    """
 
     __slots__ = ("end_pos", "start_pos", "type")
 

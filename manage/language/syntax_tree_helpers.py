@@ -11,7 +11,7 @@ XML_NAME = re.compile(r"[A-Za-z_][\w.\-]*$")
 
 
 def tokens_of(tree: SyntaxTree, name: str = "") -> list[Token]:
-    """Return a tree's direct tokens, optionally only those of the terminal `name`."""
+    """Return the tokens among a syntax tree's direct children. If `name` is given, return only tokens of that type."""
     return [child for child in tree.children if isinstance(child, Token) and name in ("", child.type)]
 
 
@@ -21,7 +21,7 @@ def branches_of(tree: SyntaxTree) -> list[SyntaxTree]:
 
 
 def text_of(tree: SyntaxTree, name: str) -> str:
-    """Return the text of the first token of the terminal `name`, or an empty string."""
+    """Return the text of the first token of type `name` in a syntax tree, or an empty string."""
     for child in tree.children:
         if isinstance(child, Token) and child.type == name:
             return str(child)
@@ -29,7 +29,7 @@ def text_of(tree: SyntaxTree, name: str) -> str:
 
 
 def setting_of(tree: SyntaxTree, name: str) -> str:
-    """Return the value of the first `NAME=VALUE` token of the terminal `name`."""
+    """Find the first token of type `name` in a syntax tree, and return the part after its `=`."""
     return text_of(tree, name).partition("=")[2]
 
 

@@ -29,9 +29,9 @@ _OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migra
 
 
 def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
-    """Return warnings about probable typos and omissions in an object.
+    """Return warnings about probable typos and omissions in a configuration object.
 
-    `is_typed` means the line is still incomplete.
+    Set `is_typed` while the user is still typing the line, to suppress the warning about a missing monitor interval.
     """
     if isinstance(thing, Properties):
         # Unknown cluster properties are reported by the commit check instead.
@@ -89,7 +89,7 @@ def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
 
 
 def _check_monitor_interval(identifier: str, operations: Operations) -> list[str]:
-    """Warn if none of a resource's monitors has an interval, so that the resource is only probed."""
+    """Warn if none of a resource's monitors has an interval. Such a resource is probed but not monitored regularly."""
     intervals = [dict(each.attributes).get("interval", "") for each in operations.operations if each.name == "monitor"]
     if not intervals or any(interval.strip("0sm") for interval in intervals):
         return []

@@ -38,7 +38,7 @@ class OpenReference(Struct, frozen=True):
 
 
 class Context(Struct):
-    """The surrounding configuration and ID state that are needed to build an object's XML."""
+    """The information needed to build an object's XML: the surrounding configuration and the IDs already in use."""
 
     root: Element
     """The `configuration` element in which references are resolved."""
@@ -75,15 +75,18 @@ class Context(Struct):
 
 
 def present(**values: str) -> dict[str, str]:
-    """Return the non-empty keyword arguments as XML attributes.
+    """Build a dictionary of XML attributes from keyword arguments, omitting empty values.
 
-    In each name, a trailing underscore is dropped and the other underscores become dashes.
+    Underscores in names become hyphens, except that a trailing underscore is dropped, as in `class_`.
     """
     return {name.rstrip("_").replace("_", "-"): value for name, value in values.items() if value}
 
 
 def resolve(reference: str, tag: str, subject: str, context: Context) -> str:
-    """Resolve a reference to the ID of a `tag` element: the referenced element itself, or the first one inside it."""
+    """Return the ID of the XML element of type `tag` that a reference in crm syntax points to.
+
+    If the reference names an element of another type, such as a resource, the first `tag` element inside it is used.
+    """
     asked = OpenReference(reference, tag, subject)
     try:
         return asked.resolve(context.root)
@@ -127,7 +130,10 @@ def _key(element: Element) -> tuple[str, ...]:
 
 
 def assign_ids(element: Element, previous: Element | None, owner: str, context: Context) -> None:
-    """Assign IDs to the descendants that lack one, reusing the IDs of matching elements in `previous`."""
+    """Assign an ID to each descendant of `element` that needs one.
+
+    `previous` is the earlier version of the element. Its IDs are reused for the corresponding descendants.
+    """
     if element.get("id"):
         context.given.add(element.get("id", ""))
     former = [] if previous is None else children(previous)
@@ -152,8 +158,10 @@ def assign_ids(element: Element, previous: Element | None, owner: str, context: 
 
 
 def _keep_defaults(element: Element, previous: Element) -> None:
-    """When an object is rebuilt from crm syntax, keep the attributes that its previous XML explicitly set to the
-    default. crm syntax does not show them, so they would otherwise be lost.
+    """Copy XML attributes that are explicitly set to their default value from an object's previous version to its new
+    one.
+
+    crm syntax does not show these attributes, so editing the object would otherwise remove them.
     """
     if element.tag == "resource_set":
         for name in ("sequential", "require-all"):

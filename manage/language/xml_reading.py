@@ -15,7 +15,10 @@ _MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
 
 
 def check_values(element: Element) -> None:
-    """Raise NotExpressible for empty or multi-line values, and for references that also have content."""
+    """Raise NotExpressible if an XML element contains values that crm syntax cannot represent.
+
+    These are empty or multi-line values, and `id-ref` elements that also have their own ID or children.
+    """
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
             raise NotExpressible(
@@ -27,7 +30,10 @@ def check_values(element: Element) -> None:
 
 
 def only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
-    """Raise NotExpressible if an element has text, or any attribute or child that is not listed."""
+    """Check that an XML element has only the attributes in `names`, only children with the given `tags`, and no text.
+
+    Raises NotExpressible otherwise.
+    """
     for name in element.keys():  # noqa: SIM118 - an element iterates over its children
         if name not in names:
             raise NotExpressible(f"{tag_of(element)}@{name}")

@@ -39,7 +39,7 @@ class Instance(Struct, frozen=True, kw_only=True):
 
     @property
     def promotion_score(self) -> int | None:
-        """The score that the agent has set, if any."""
+        """The promotion score that the resource agent has set for this instance, or None if it has set none."""
         wanted = promotion_score_name(self.resource)
         scores = (score_or(value) for name, value in self.attributes.items() if name.partition(":")[0] == wanted)
         return max(scores, default=None)

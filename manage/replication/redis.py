@@ -27,7 +27,7 @@ exec $limit "$3" -s "$2" info replication
 
 
 class RedisQuery(Struct, frozen=True):
-    """A request for the replication state of a Redis instance, which identifies the instance on its host."""
+    """A request for the replication state of a Redis instance. Its fields locate the instance on its host."""
 
     socket: str
     config: str = ""

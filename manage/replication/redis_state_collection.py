@@ -28,7 +28,10 @@ _ERROR_LENGTH_MAX = 200
 
 
 def check_replication(document: Document, *, is_live: bool) -> list[Replica]:
-    """Return the state of every running promotable instance. Nodes are queried only if `is_live`. Raises CibError."""
+    """Return the replication state of every running instance of a promotable clone.
+
+    If `is_live` is false, only the CIB is used and the databases are not queried. Raises CibError.
+    """
     instances = _instances(document)
     return judge_replicas(instances, _read_all(document, instances) if is_live else ())
 
@@ -49,8 +52,8 @@ def _instances(document: Document) -> list[Instance]:
 def _read_all(document: Document, instances: list[Instance]) -> tuple[Reading, ...]:
     """Query the replication state of all Redis instances.
 
-    The primaries are queried first, so that a replica that has reached its primary's offset is known to have every
-    write from before the check.
+    Primaries are queried before replicas. If a replica has then reached the offset that its primary reported, it has
+    every write made before the check.
     """
     offsets: dict[str, int] = {}
 

@@ -56,8 +56,10 @@ def adapt(part: Path, nodes: Collection[str]) -> None:
 
 
 def _prefix_dc_version(cib: Path) -> None:
-    """Prefix the CIB's dc-version with the number of the compatible Pacemaker release. crmsh remembers this version for
-    the whole session, and would replace the entire CIB on each commit if the version were below 1.1.11.
+    """Prefix the `dc-version` in a report's CIB with the number of the compatible Pacemaker release.
+
+    Otherwise, crmsh would assume a Pacemaker older than 1.1.11 for the rest of its session, and replace the entire CIB
+    on each commit.
     """
     if cib.is_file():
         cib.write_bytes(_DC_VERSION.sub(rb"\g<1>%b+" % FOLLOWED_RELEASE.encode(), cib.read_bytes()))
@@ -73,13 +75,13 @@ def _line(entry: LogEntry, words: str, zone: tzinfo) -> str:
 
 
 class _PacemakerKeywords:
-    """Generates the Pacemaker keywords by which crmsh classifies a log line."""
+    """Generates the Pacemaker phrases to add to a log line, so that crmsh's history commands recognise the event."""
 
     def __init__(self, entries: Iterable[LogEntry], nodes: Collection[str]) -> None:
-        """Prepare to generate Pacemaker keywords for a log, by finding each transition's scheduler input file.
+        """Scan the log `entries` to find the scheduler input file of each transition.
 
-        The whole log is scanned in advance, because a file's name is logged only after its transition has begun or
-        ended.
+        This must be done before any line is converted, because the file name is logged only after the transition has
+        begun or ended.
         """
         self._is_about = {name: about_nodes([name]) for name in nodes}
         self._inputs: dict[str, str] = {}

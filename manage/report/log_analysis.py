@@ -39,7 +39,11 @@ class LogAnalysis:
     """Collects notable log entries by category. Only the entries that will be displayed are kept in memory."""
 
     def __init__(self, zone: tzinfo, looked_for: str = "") -> None:
-        """Start an analysis that also lists the lines matching the regular expression `looked_for`. Raises re.error."""
+        """Create an empty log analysis.
+
+        Lines that match the regular expression `looked_for` are listed in addition to the standard categories. Raises
+        re.error.
+        """
         self._zone = zone
         self._looked_for = re.compile(looked_for) if looked_for else None
         self._told: dict[str, list[str]] = {}

@@ -26,8 +26,9 @@ NODE_S_MAX = 600
 
 @contextmanager
 def report_progress(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
-    """When the `with` block ends, report the number and size of the files in the directory `part`, and the elapsed
-    time.
+    """Show progress after the `with` block has collected one node's files for a cluster report.
+
+    The callback `tell` receives the number and size of the files in the directory `part`, and the elapsed time.
     """
     began = time.monotonic()
     yield
@@ -38,7 +39,10 @@ def report_progress(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
 
 
 def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[str], None]) -> list[str]:
-    """Add each node's directory to the report. Return a message for each item that could not be collected."""
+    """Collect the files of each node into a cluster report.
+
+    Return a message for each item that could not be collected.
+    """
     if not nodes:
         return []
 
@@ -74,9 +78,9 @@ def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
 
 
 def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str]:
-    """Write a node's archive to `file`, and return the exit status and error output.
+    """Download a node's part of a cluster report into `file`. Return the remote command's exit status and error output.
 
-    Always use ssh if the request specifies a user or ssh options.
+    The cluster's own connection is tried before ssh, unless the request specifies a user or ssh options.
     """
     if not request.user and not request.ssh_options:
         with suppress(ClusterTransportUnavailable):

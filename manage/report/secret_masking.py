@@ -13,9 +13,10 @@ _VALUE = re.compile(rb"(\svalue\s*=\s*)(\"[^\"]*\"|'[^']*')")
 
 
 class Masking:
-    """Masks the values of parameters whose names match a built-in or user-supplied pattern.
+    """Masks secret parameter values in the files of a cluster report.
 
-    The built-in patterns are in `manage.language.secret_values`. Both `*` and `.*` match any characters.
+    A parameter is secret if its name matches a pattern from the user or from `manage.language.secret_values`. In a
+    pattern, both `*` and `.*` match any characters.
     """
 
     def __init__(self, patterns: tuple[str, ...] = ()) -> None:

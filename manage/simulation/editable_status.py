@@ -33,12 +33,15 @@ class StatusCopy:
         self._root, self.warnings = read_document(origin, data)
 
     def cluster(self) -> Cluster:
-        """Return the scheduler's model of this copy, before any placement."""
+        """Return the scheduler's model of the simulated CIB, before resources are assigned to nodes."""
         state = unpack_element(self._root, process_zone(), as_run=is_of_pacekeeper(self._root))
         return read_cluster(state, int(time.time()), sanitized=True)
 
     def change(self, injections: Injections, words: str) -> list[str]:
-        """Inject events, and return messages for those that failed. Raises Failure for an unknown node."""
+        """Apply simulated events to this CIB, and return a message for each event that could not be applied.
+
+        Raises Failure for an unknown node.
+        """
         return self._inject(self.cluster(), injections, words)
 
     def _inject(self, cluster: Cluster, injections: Injections, words: str) -> list[str]:
@@ -73,7 +76,7 @@ class StatusCopy:
         return to_line(self._root).encode()
 
     def combined_with(self, cib: Element) -> bytes:
-        """Return `cib` serialised with this copy's status and quorum instead of its own."""
+        """Return the XML of `cib`, with its status section and quorum state replaced by the simulated ones."""
         changed = clone(cib)
         for child in children(changed):
             if child.tag == "status":

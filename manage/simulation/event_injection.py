@@ -49,10 +49,10 @@ _WATCHDOG = "have-watchdog"
 
 
 def inject(root: Element, cluster: Cluster, injections: Injections) -> tuple[list[Modification], list[str]]:
-    """Apply the injections to a CIB. `cluster` is its unpacked state before the change.
+    """Apply simulated events, such as node failures, to the CIB `root`.
 
-    Return the modifications in order, and messages for those that failed. An unknown node raises Failure before
-    anything is changed.
+    `cluster` is the scheduler's model of the CIB before the events. Return the modifications made, in order, and a
+    message for each event that could not be applied. An unknown node raises Failure before anything is changed.
     """
     return _Injector(root, cluster, injections).run()
 
@@ -87,9 +87,9 @@ class _Injector:
         return self._done, self._problems
 
     def _check_nodes(self) -> None:
-        """Reject simulated events that take an unknown node offline or inject an operation result on it.
+        """Raise Failure if a simulated node-down event or operation result names a node that is not in the CIB.
 
-        An unknown node that is brought up or failed is added to the CIB instead.
+        Node-up and node-fail events may name an unknown node, because they add it to the CIB.
         """
         added = {item.node.lower() for item in self._injections.nodes if item.action != OFFLINE}
         asked = [item.node for item in self._injections.nodes if item.action == OFFLINE]

@@ -364,7 +364,7 @@ TASKS = {
 
 
 def cause(reason: Reason, identifier: str) -> str:
-    """Describe a placement reason as a clause without a full stop."""
+    """Describe one of the scheduler's reasons for placing a resource, or for not placing it, as part of a sentence."""
     for table in (_CAUSES, _OBSTACLES):
         if reason.kind in table:
             return _fill(table[reason.kind][0], reason, identifier)
@@ -374,7 +374,7 @@ def cause(reason: Reason, identifier: str) -> str:
 
 
 def remedy(reason: Reason, identifier: str) -> Remedy | None:
-    """Return the remedy for a placement reason, or None if there is none."""
+    """Return a suggested fix for a condition that restricts where a resource can run, or None if there is no fix."""
     text = next((table[reason.kind][1] for table in (_CAUSES, _OBSTACLES) if reason.kind in table), "")
     if not text:
         return None

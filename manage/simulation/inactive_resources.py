@@ -40,7 +40,7 @@ class InactiveReason(Struct, frozen=True):
 
 
 def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, InactiveReason]:
-    """Return why each named resource is not running. The scheduler must already have built the transition graph."""
+    """Return why each named resource is not running. Run the scheduler on `cluster` before calling this function."""
     views: dict[str, PartView] = {}
     for name in names:
         try:
@@ -74,7 +74,10 @@ def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, Inacti
 
 
 def _is_intended(cluster: Cluster, part: PartView, known: dict[str, bool]) -> bool:
-    """Return whether a part is inactive on purpose. `known` caches the answers for its dependencies."""
+    """Return whether a resource is inactive on purpose, for example because it or a resource that it needs is disabled.
+
+    `known` caches the results for the resources that it depends on.
+    """
 
     def explains(reason: Reason) -> bool:
         if reason.kind not in _DEPENDENCY_REASONS:

@@ -48,7 +48,7 @@ def loss_of(data: bytes, node: str) -> Loss:
 
 
 def node_loss_injections(cluster: Cluster, node: str) -> Injections:
-    """Return the injections that simulate a node's failure, including any resulting loss of quorum."""
+    """Return the events to inject into a CIB to simulate a node's failure, including any resulting loss of quorum."""
     lost = Injections()
     found = cluster.node_by_name.get(node.lower())
     if found is not None and (connection := found.connection) is not None:

@@ -177,9 +177,10 @@ def _part_lines(part: PartView) -> list[str]:
 
 
 def _anywhere(reasons: list[Reason]) -> list[Reason]:
-    """Return the reasons with the node name removed from any failure that occurred on several nodes.
+    """Return the reasons why a resource cannot run, omitting the node name from failures that occurred on several
+    nodes.
 
-    The suggested cleanup command then covers all those nodes.
+    Without a node name, the cleanup command suggested for the failure applies to all nodes.
     """
     several = {reason.kind for reason in reasons if sum(other.kind == reason.kind for other in reasons) > 1}
     return [
@@ -189,8 +190,10 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
 
 
 def remedies_for(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
-    """Return the suggested fixes that would let a resource run on any node or, with `on_one_node`, on the
-    queried node.
+    """Return suggested fixes for a resource that cannot run.
+
+    If `on_one_node` is true, the fixes are for the node that the user asked about. Otherwise they are for the cluster
+    as a whole.
     """
     reasons = _reasons_on_node(part) if on_one_node else _anywhere(part.causes)
     described = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
@@ -203,7 +206,10 @@ def _remedies(reasons: list[Reason], identifier: str, indent: str) -> list[str]:
 
 
 def _without_duplicates(reasons: list[Reason]) -> list[Reason]:
-    """Drop failure reasons that duplicate a more detailed one. A failed operation can have two history entries."""
+    """Remove repeated mentions of the same failure from a list of reasons, keeping the more detailed one.
+
+    Duplicates occur because a failed operation can have two entries in the operation history.
+    """
     detailed = {(each.kind, each.subject) for each in reasons if each.detail}
     return [
         each

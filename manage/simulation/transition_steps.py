@@ -13,7 +13,10 @@ BLOCKED = " (blocked)"
 
 
 class PlannedStep(NamedTuple):
-    """One step of a transition. Logic uses the typed fields; `text` and `impact` are only displayed."""
+    """One step of a transition, such as moving a resource.
+
+    `text` and `impact` are for display and must not be parsed.
+    """
 
     action: str
     """`fence`, or the scheduler's name for a change in lower case, such as `move`."""

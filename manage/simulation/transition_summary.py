@@ -50,8 +50,9 @@ class NodeChange:
 class ResourceChange:
     """The planned change of one primitive, such as Start, Move or Promote.
 
-    `origin` or `destination` is None if the resource is inactive before or after. `with_roles` is set if promotable
-    roles should be shown. `reason` explains the change, and `blocked` means that it cannot be executed.
+    `origin` is the current node, or None if the resource is inactive. `destination` is the new node, or None if the
+    resource will be inactive. `with_roles` is true if promotable roles should be shown. `reason` explains the change,
+    and `blocked` means that the change cannot be executed.
     """
 
     __slots__ = (
@@ -200,7 +201,10 @@ class _Change:
         self._demote = self._first("demote", following)
 
     def _first(self, task: str, node: Node | None) -> Action | None:
-        """Return the earliest action for a task on a node, including actions that have no node yet."""
+        """Return the primitive's first scheduled action of type `task`, such as `start`, on a node.
+
+        An action that is not assigned to any node also matches.
+        """
         key = operation_key(self._resource.id, task)
         return next(iter(find_actions(self._resource, key, node)), None)
 
@@ -212,7 +216,8 @@ class _Change:
     ) -> None:
         """Add a resource change, such as Start or Move, to the transition summary.
 
-        The action `source` determines whether the change is blocked, and `reason` supplies its cause.
+        `source` and `reason` are scheduled actions. The change is shown as blocked if `source` cannot run, and its
+        displayed cause is taken from `reason`.
         """
         self._changes.append(ResourceChange(change, self._resource, origin, destination, source, reason))
 
@@ -220,7 +225,7 @@ class _Change:
         return self._current is not None and self._following is not None and self._current is not self._following
 
     def write(self) -> None:
-        """Add the primitive's planned changes, if any, to the transition summary."""
+        """Add the primitive's planned changes to the transition summary."""
         if self._resource.found.orig_role == self._resource.placement.next_role:
             self._write_same_role()
         else:

@@ -16,9 +16,9 @@ HIDDEN = "your ACL hides its state"
 
 
 def with_membership(xml: bytes, state: ClusterState) -> bytes:
-    """Add quorum, DC and membership to an ACL-filtered CIB, from the controller state that all users may read.
+    """Add the quorum state, the DC and the membership to a CIB from which ACLs may have removed them.
 
-    Raises CibError.
+    The values come from the controller's `state`, which every user may read. Raises CibError.
     """
     root = parse_xml(xml)
     status = root.find("status")

@@ -35,7 +35,7 @@ class News(Struct, frozen=True):
 
 
 def events_in_patch(patch: Patch, nodes: Document, at: int) -> list[News]:
-    """Return the events in a patch. `nodes` is used only to look up node names."""
+    """Return the cluster events that a CIB patch describes. `nodes` is used only to look up node names."""
     found = dict.fromkeys(_user_changes(patch, nodes, at))
     for change in classify(patch, nodes):
         if isinstance(change, OperationRecorded) and change.has_failed and not change.is_probe:
@@ -63,7 +63,10 @@ def _node_events(change: NodeStateChanged, at: int) -> Iterator[News]:
 
 
 def _is_member(value: str) -> bool:
-    """Interpret `in_ccm`, which is either a boolean or the time at which the node became a member."""
+    """Return whether a node's `in_ccm` value shows it as a cluster member.
+
+    The value is a boolean or the time of joining.
+    """
     return int(value) > 0 if is_number(value) else is_true(value)
 
 

@@ -21,7 +21,10 @@ LARGE_BYTES = 64 << 20
 
 
 class CibSubscription:
-    """A queue of CIB updates and the resulting CIB. One thread may add updates while another applies them."""
+    """A local copy of the CIB that is kept current from a queue of updates.
+
+    One thread may queue updates while another applies them.
+    """
 
     def __init__(self, zone: tzinfo) -> None:
         """Create an empty queue. `zone` applies to dates in the CIB that have no time zone."""

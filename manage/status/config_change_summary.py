@@ -41,14 +41,18 @@ def change_labels(patch: Patch, nodes: Document) -> list[str]:
 
 
 def label_for_enabling(attribute: str, about: str = "") -> str:
-    """Return the short description that `change_labels` uses when standby or maintenance is enabled for an object."""
+    """Return the label for a change that enables standby or maintenance on an object, such as `standby of n1`.
+
+    The label is the same as the one that `change_labels` produces.
+    """
     return _SWITCHES[attribute][0].format(about)
 
 
 def labels_that_may_undo(deed: str) -> set[str]:
-    """Given the short description of a configuration change, return the descriptions of changes that may revert it.
+    """Return the labels of the configuration changes that may undo the change labelled `deed`.
 
-    These include descriptions that are too general to rule that out.
+    For example, `standby of n1` is undone by ending the standby. It may also be undone by an unspecified change to the
+    node, labelled just `n1`, so both labels are returned.
     """
     for begins, ends in _SWITCHES.values():
         prefix, _, suffix = begins.partition("{}")
@@ -81,7 +85,10 @@ def _label(change: Change, nodes: Document) -> str:
 
 
 def _attribute_of(change: Change) -> tuple[Steps, str, str]:
-    """Return the path of a change, and the attribute name and value if it changes one nvpair (otherwise empty)."""
+    """Return (XML path, attribute name, value) for one change in a CIB patch.
+
+    The name and value are empty unless the change affects a single nvpair.
+    """
     steps: Steps = list(split_path(change.path))
     if isinstance(change, Create):
         if change.xml.startswith(b"<!--"):
@@ -100,7 +107,7 @@ def _attribute_of(change: Change) -> tuple[Steps, str, str]:
 
 
 def _object_of(steps: Steps, nodes: Document) -> str:
-    """Return the name of the innermost resource, node or other configuration object on a path."""
+    """Return the name of the innermost resource, node or other configuration object on the XML path `steps`."""
     named: Iterator[str] = (identity for tag, identity in reversed(steps) if tag in _NAMED and identity)
     found = next(named, steps[3][1] or steps[2][0])
     if steps[2][0] == "nodes":

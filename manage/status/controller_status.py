@@ -14,7 +14,10 @@ from manage.status.pending_actions import describe_pending
 
 
 class ControllerStatus:
-    """The controller's notices and its fencing history, newest first."""
+    """Status information that comes from the controller rather than the CIB.
+
+    It includes notices for the administrator, and the fencing history with the newest entry first.
+    """
 
     __slots__ = ("advice", "fencing", "stack", "topics")
 
@@ -25,9 +28,10 @@ class ControllerStatus:
         self.topics = dict(zip(advice, topics, strict=False))
 
     def merge_into(self, status: ClusterStatus) -> None:
-        """Add this information to a status that was read from the CIB.
+        """Add the controller's notices and fencing history to a cluster status that was read from the CIB.
 
-        Also fill in a missing stack name and version, which a lone node may not have written to the CIB yet.
+        Also fill in the name and version of the cluster stack if they are missing. A node that is running alone may not
+        have written them to the CIB yet.
         """
         status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
         status.topics = status.topics | self.topics
@@ -41,7 +45,10 @@ class ControllerStatus:
 
 
 def query_controller_status(backend: Backend) -> ControllerStatus | None:
-    """Query the controller, or return None if the backend is a file. Raises BackendError."""
+    """Return the controller's notices and fencing history, or None if the backend is a CIB file.
+
+    Raises BackendError.
+    """
     if not backend.live:
         return None
     client = backend.client()

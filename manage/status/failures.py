@@ -13,7 +13,10 @@ _INFINITY = 1_000_000
 
 
 class FailureCount(Struct, frozen=True):
-    """The fail count of a resource on one node, and its effects. Times are in seconds since the epoch."""
+    """The fail count of a resource on one node, with its migration threshold and expiry time.
+
+    Times are in seconds since the epoch.
+    """
 
     resource: str
     node: str
@@ -87,9 +90,9 @@ def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = No
 
 
 def failure_lines(status: ClusterStatus, now: int, primitives: frozenset[str] | None = None) -> list[str]:
-    """Return the lines of `crm resource failures`, limited to the IDs in `primitives` if given.
+    """Return the output lines of `crm resource failures`, optionally only for the resource IDs in `primitives`.
 
-    Each fail count is followed by its operations. Failed operations without a fail count come last.
+    Each fail count is followed by the failed operations that contributed to it. Other failed operations come last.
     """
     counts = failure_counts(status, primitives)
     lines = []

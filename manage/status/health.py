@@ -59,12 +59,14 @@ def findings(
     disabled_monitors: Collection[str] = (),
     fencing_option: str = "stonith-enabled",
 ) -> list[Finding]:
-    """Run the health checks and return all findings, the most severe first, including one for each check that passed.
+    """Run the health checks and return all findings, the most severe first. A check that passes also produces a
+    finding.
 
-    `reports` are the problems found in the configuration. `why` gives the reason why each resource from
-    `names_to_explain` is not running. `live` holds the results of the checks that query the nodes. `unmonitored` names
-    the primitives without an enabled monitor, and `disabled_monitors` those whose monitor is disabled. `fencing_option`
-    is the name of the cluster option with which this configuration enables or disables fencing.
+    `reports` lists the problems found in the configuration. `why` maps each unexpectedly stopped or blocked resource to
+    the reason. `live` holds the results of the checks that query the nodes.
+
+    `unmonitored` names the primitives without an enabled monitor, and `disabled_monitors` those whose monitor is
+    disabled. `fencing_option` is the name that this configuration uses for the `stonith-enabled` option.
     """
     if not status.is_known:
         return _without_dc(status, reports, live)
@@ -121,8 +123,9 @@ def findings_from_status(status: ClusterStatus, reason: str, live: Sequence[Find
 
 
 def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Finding]) -> list[Finding]:
-    """Return the health findings for a cluster that has no DC, so that the states of nodes and resources are
-    unknown.
+    """Return the health findings for a cluster that has no DC.
+
+    Without a DC, the states of nodes and resources are unknown.
     """
     cause = "the cluster cannot manage resources, and their state is unknown"
     found = [
@@ -136,7 +139,7 @@ def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Fin
 def _passed(status: ClusterStatus, found: list[Finding], inconclusive: Mapping[str, bool]) -> Iterator[Finding]:
     """Yield a "passed" finding for each health check that found no problem.
 
-    Checks that another problem has made `inconclusive` are omitted.
+    The checks listed in `inconclusive` are skipped, because another problem prevented a reliable result.
     """
     reporting = {each.check for each in found if each.level != WELL}
     for check, text in _PASSED.items():
@@ -192,11 +195,12 @@ def _about_leftover(leftover: MoveConstraint) -> Finding:
 def _merge_reports(
     status: ClusterStatus, idle: list[StoppedResources], reports: list[Report]
 ) -> tuple[list[StoppedResources], list[Report]]:
-    """Match stopped resources with the configuration problems that explain them, so that each is reported only once.
+    """Attach configuration problems to the stopped resources that they explain, so that no problem is reported twice.
 
-    Return the stopped resources and the problems in `reports` that explain none of them. An ordering loop is given as
-    the cause for the resources in it. They would otherwise seem about to start, because the scheduler plans their start
-    in every transition.
+    Return the updated list of stopped resources and the remaining problems from `reports`.
+
+    Resources in an ordering loop get the loop as their cause. Otherwise they would appear to be about to start, because
+    the scheduler plans their start in every transition.
     """
     merged: list[Report] = []
     found: list[StoppedResources] = []

@@ -35,7 +35,7 @@ def by_severity(findings: Iterable[Finding]) -> list[Finding]:
 def check_results(findings: Iterable[Finding]) -> list[CheckResult]:
     """Return the most severe result of each health check.
 
-    A check counts as passed only if a finding explicitly reports that, not merely because it has no findings.
+    A check counts as passed only if it produced an explicit "passed" finding. Having no findings is not enough.
     """
     by_check: dict[str, list[Finding]] = {name: [] for name in CHECKS}
     for finding in by_severity(findings):

@@ -24,7 +24,8 @@ Fact = str | int | bool | tuple[str, ...]
 class Finding(Struct, frozen=True):
     """One result of a health check. Create it with `Finding.of`.
 
-    `text`, `summary` and `cause` are for display only. Logic uses `code`, `resources`, `node` and `facts`.
+    `text`, `summary` and `cause` are for display only. To act on a finding, use `code`, `resources`, `node` and
+    `facts`.
     """
 
     level: str

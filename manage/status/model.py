@@ -117,7 +117,7 @@ class NodeView(Struct, eq=False):
 
     @property
     def state(self) -> NodeState:
-        """The most significant state of the node."""
+        """The node state to display. If several states apply, this is the most important one."""
         if self.unclean:
             if self.online:
                 return NodeState.UNCLEAN_ONLINE
@@ -235,7 +235,10 @@ class ResourceView(Struct, eq=False):
         return found
 
     def places(self) -> list[NodeView]:
-        """Return the resource's nodes as constraints see them. A bundle is located on the hosts of its containers."""
+        """Return the nodes on which the resource runs.
+
+        For a bundle, return the hosts of its containers, as used in constraints.
+        """
         own = {each.connection.id for each in self.children if each.connection is not None}
         return [node for node in self.running_on() if node.name not in own]
 

@@ -42,9 +42,9 @@ def cut_off_nodes(status: ClusterStatus) -> list[str]:
 
 
 def about_quorum(status: ClusterStatus, idle: list[StoppedResources], cut_off: list[str]) -> Iterator[Finding]:
-    """Yield a finding if there is no DC, and one if there is no quorum.
+    """Yield a health finding if the cluster has no DC, and another if it has no quorum.
 
-    The latter names the resources that cannot run as a result.
+    The quorum finding names the resources that cannot run without quorum.
     """
     if not status.summary.coordinator.name:
         yield Finding.of(
@@ -70,7 +70,10 @@ def about_quorum(status: ClusterStatus, idle: list[StoppedResources], cut_off: l
 
 
 def about_nodes(status: ClusterStatus, attempts: Mapping[str, Attempts], explained: set[str]) -> Iterator[Finding]:
-    """Report each node that cannot run resources, except those whose absence is `explained` by another finding."""
+    """Yield a health finding for each node that cannot run resources.
+
+    The nodes in `explained` are skipped, because another finding already covers them.
+    """
     for node in status.nodes:
         if node.online or node.name not in explained:
             problem = _problem(node, status, attempts.get(node.name.lower()))
@@ -79,7 +82,10 @@ def about_nodes(status: ClusterStatus, attempts: Mapping[str, Attempts], explain
 
 
 def about_fenced_nodes(status: ClusterStatus) -> Iterator[Finding]:
-    """Report nodes that rejoined after a recent fencing, because its cause may recur."""
+    """Yield a health finding for each node that was fenced recently and has rejoined.
+
+    The problem that caused the fencing may occur again.
+    """
     for node in status.nodes:
         record = _last_fencing(status, node)
         if record is None or not node.online or node.unclean or not record.why:
@@ -90,9 +96,10 @@ def about_fenced_nodes(status: ClusterStatus) -> Iterator[Finding]:
 
 
 def about_fencing(status: ClusterStatus, attempts: Mapping[str, Attempts], option: str) -> Iterator[Finding]:
-    """Yield a finding if fencing is disabled, and one for each node that could not be fenced but is no longer unclean.
+    """Yield health findings about disabled fencing and failed fencing attempts.
 
-    `option` is the name of the cluster option that enables fencing.
+    Failed attempts are reported here only if the target node is no longer unclean. `option` is the name of the cluster
+    option that enables fencing.
     """
     if not status.summary.fencing_enabled:
         cause = "a node or network failure can cause split brain and corrupt shared data"
@@ -189,7 +196,10 @@ def _offline(node: NodeView, name: str, status: ClusterStatus) -> Finding:
 
 
 def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | None:
-    """Report a remote or guest node without a connection. A stopped guest is reported as a resource instead."""
+    """Produce the health finding for a disconnected remote or guest node.
+
+    A guest node that is stopped gets no finding here, because the resource checks cover it.
+    """
     if node.is_unwanted or (node.kind == "guest" and not node.absent):
         return None
     failure = newest_failure(status, node.name)
@@ -224,7 +234,10 @@ def _last_fencing(status: ClusterStatus, node: NodeView) -> FencingView | None:
 
 
 def _fenced_since_membership(status: ClusterStatus, node: NodeView) -> str:
-    """Describe the node's last fencing, or return "" if its resource history shows that it has rejoined since."""
+    """Describe the most recent fencing of a node.
+
+    Return an empty string if the node has rejoined since or was never fenced.
+    """
     record = None if node.has_history else _last_fencing(status, node)
     return "" if record is None else f"it {_was_fenced(record, status)}{f': {_reason(record)}' if record.why else ''}"
 

@@ -38,7 +38,10 @@ def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Se
 
 
 def topic_of(status: ClusterStatus, text: str) -> Topic:
-    """Return the machine-readable subject of a notice in the cluster status (an entry of `status.advice`)."""
+    """Return the machine-readable topic of a notice that the cluster status shows.
+
+    `text` is an entry of `status.advice`.
+    """
     return status.topics.get(text) or _parse_released(text)
 
 

@@ -114,7 +114,10 @@ def active_nodes(cib: Element, resource: str) -> list[str]:
 
 
 def placed_on(cib: Element, resource: str) -> list[str]:
-    """Return the nodes that a move or ban of a resource refers to. For a bundled resource, these are the hosts."""
+    """Return the nodes on which a resource runs, for use by the move and ban commands.
+
+    For a resource inside a bundle, return the nodes that host the containers.
+    """
     bundles = cib.iterfind("configuration/resources/bundle")
     around = (each.get("id", "") for each in bundles for inner in each.iter("primitive") if inner.get("id") == resource)
     return active_nodes(cib, next(around, resource))

@@ -77,9 +77,10 @@ class StatusReader:
     def __init__(
         self, root: Element, cluster: Cluster, now: int, told: Collection[tuple[str, str]] | None = None
     ) -> None:
-        """Prepare to read `cluster`, which is the scheduler's interpretation of the `cib` element `root`.
+        """Create a status reader for the CIB `root`. `cluster` is the scheduler's model of that CIB.
 
-        If `told` is given, only the histories of those (node ID, resource ID) pairs are read, and bans are omitted.
+        To read a reduced status, pass a set of (node ID, resource ID) pairs as `told`. Only their operation histories
+        are then read, and bans are omitted.
         """
         self._now = now
         self._root = root
@@ -159,7 +160,10 @@ class StatusReader:
         return dict(evaluate(self._state.options, self._cluster.context))
 
     def _count(self, resource: Resource, counts: list[int]) -> None:
-        """Add a resource to the `counts` of all, disabled and blocked instances. Inactive orphans are skipped."""
+        """Add a resource's instances to the numbers of configured, disabled and blocked instances in `counts`.
+
+        Inactive orphans are not counted.
+        """
         if resource.children:
             for child in resource.children:
                 self._count(child, counts)
@@ -296,7 +300,10 @@ class StatusReader:
 
     @cached_property
     def _banned_by_name(self) -> dict[str, list[str]]:
-        """For each resource, the nodes from which a location constraint without a rule or role bans it."""
+        """The nodes from which each resource is unconditionally banned.
+
+        Constraints with a rule or a role are ignored.
+        """
         found: dict[str, list[str]] = {}
         for each in self._state.constraints:
             if not isinstance(each, LocationDefinition) or each.role:
@@ -341,9 +348,10 @@ class StatusReader:
     # --- history
 
     def _operation_times(self) -> dict[tuple[str, str, str], tuple[int | None, int | None, str]]:
-        """Map (node ID, resource ID, entry ID) to execution time, queue time and operation key.
+        """Return the execution time, queue time and operation key of each entry in the operation history.
 
-        Also collect the error output of the operations.
+        The result is keyed by (node ID, resource ID, entry ID). As a side effect, the operations' error output is
+        collected.
         """
         found: dict[tuple[str, str, str], tuple[int | None, int | None, str]] = {}
         told = None if self._wanted_histories is None else {node for node, _ in self._wanted_histories}
@@ -413,9 +421,10 @@ class StatusReader:
 
     @cached_property
     def _by_any_name(self) -> dict[str, Resource]:
-        """Map every name of a primitive to the first primitive with that name.
+        """Index the primitives by ID, both with and without the clone instance number. If a name is shared, the first
+        wins.
 
-        The history of an anonymous clone has no instance number, so it is looked up by its base name.
+        The names without a number are needed because the operation history of an anonymous clone uses them.
         """
         found: dict[str, Resource] = {}
         for resource in self._all_resources():
@@ -578,10 +587,10 @@ def _parse_duration(text: str) -> int | None:
 
 
 def read_status(data: Document | bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:
-    """Compute the cluster status from a CIB.
+    """Compute the cluster status from a serialised CIB. Raises cib.errors.CibError.
 
-    If Pacekeeper wrote the CIB, resources that Pacekeeper cannot run are shown as unmanaged, as in the live cluster.
-    Raises cib.errors.CibError.
+    For a CIB from a Pacekeeper cluster, as opposed to a Pacemaker cluster, unsupported resources are shown as
+    unmanaged. This matches how the live cluster treats them.
     """
     at = int(time.time()) if now is None else now
     document = Document.of(data, source)
@@ -589,9 +598,10 @@ def read_status(data: Document | bytes, now: int | None = None, source: str = "t
 
 
 def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterStatus:
-    """Compute the cluster status at the time `now`, in seconds since the epoch.
+    """Compute the cluster status at the time `now`, in seconds since the epoch. Raises cib.errors.CibError.
 
-    For `as_run`, see `pengine.document.cluster_state.ClusterState`. Raises cib.errors.CibError.
+    If `as_run` is true, the CIB is interpreted as a running Pacekeeper cluster would interpret it. Otherwise
+    Pacemaker's results are reproduced.
     """
     return status_in(document, unpack(document, process_zone(), as_run=as_run), now)
 
@@ -602,17 +612,21 @@ def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatu
 
 
 def quick_status(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
-    """Compute a reduced status quickly. The scheduler can still be run on `cluster` afterwards.
+    """Compute a cluster status quickly, by skipping most of the operation history.
 
-    Reading the full history is the slowest step in a large idle cluster, so only failed and pending operations and the
-    last `newest` operations are included. Bans and the allowed nodes of clones are omitted.
+    Reading the history is the slowest step in a large idle cluster. Only failed, pending and recent operations are
+    read, where `newest` is the number of recent ones. Bans and the allowed nodes of clones are omitted. The scheduler
+    can still be run on `cluster` afterwards.
     """
     told = notable_histories(document.root, cluster, newest)
     return StatusReader(document.root, cluster, cluster.now, told).read()
 
 
 def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:
-    """Return a status with only nodes and resources, for `crm_simulate`. `cluster` may already be scheduled."""
+    """Return a cluster status with only nodes and resources, for `crm_simulate`.
+
+    This works both before and after the scheduler has been run on `cluster`.
+    """
     status = StatusReader(root, cluster, cluster.now, ()).read()
     # Match Pacemaker's output, which looks up failed probes only under the name of the cloned resource.
     failed = {(each.entry.key, each.node.name) for each in cluster.failed_operations}
@@ -626,7 +640,7 @@ def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:
 def status_with_history(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
     """Return a cluster status that includes the operation history of `resources` only.
 
-    The scheduler may already have been run on `cluster`.
+    This works both before and after the scheduler has been run on `cluster`.
     """
     told = {
         (status.id or "", history.id)

@@ -14,7 +14,10 @@ _PATCH_BYTES_MAX = 64 << 10
 
 
 class RecentEvents:
-    """A buffer of numbered events, from which a client can resume. One thread may read while another writes."""
+    """A buffer of recent cluster events. The events are numbered, so that a client can fetch those that it has missed.
+
+    One thread may read while another writes.
+    """
 
     def __init__(self) -> None:
         self.names = Document.from_bytes(b"<cib/>")
@@ -23,9 +26,9 @@ class RecentEvents:
         self._kept: tuple[News, ...] = ()
 
     def record_patch(self, patch: bytes, at: int) -> None:
-        """Record the events in a patch.
+        """Add the cluster events that a CIB patch describes to the buffer.
 
-        An invalid patch is ignored, because the code that applies it reports the error.
+        An invalid patch is ignored here. The error is reported when the patch is applied to the CIB.
         """
         if len(patch) > _PATCH_BYTES_MAX:
             return

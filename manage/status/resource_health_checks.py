@@ -19,7 +19,9 @@ _FLAPPING_COUNT, _FLAPPING_S = 3, 120
 
 
 def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
-    """Report resources that do not run, run twice, have no failover node, or are not managed."""
+    """Yield health findings for resources that are stopped, multiply active or unmanaged, or have no node to fail over
+    to.
+    """
     if status.summary.maintenance_mode:
         summary, deed = "the cluster is in maintenance", label_for_enabling("maintenance-mode")
         yield Finding.of(
@@ -140,9 +142,9 @@ def _tolerated(resource: str, node: str, monitor: ToleratingMonitor) -> Finding:
 
 
 def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled: Collection[str]) -> Iterator[Finding]:
-    """Yield a finding for each active resource that has no enabled monitor.
+    """Yield a health finding for each active resource that has no enabled monitor.
 
-    `unmonitored` names such primitives, and `disabled` names those of them whose monitor is defined but disabled.
+    `unmonitored` lists the primitives without an enabled monitor. `disabled` is the subset that has a disabled monitor.
     """
     active = {each.id.partition(":")[0] for top in status.resources for each in top.primitives() if each.nodes}
     for name in unmonitored:
@@ -155,7 +157,10 @@ def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled
 
 
 def _without_failover_node(status: ClusterStatus, reported: set[str]) -> Iterator[Finding]:
-    """Report active resources whose agent or software is missing on all other nodes that the constraints allow."""
+    """Yield a health finding for each active resource that cannot fail over.
+
+    This is the case if its agent or software is missing on every other node that its constraints allow.
+    """
     if not status.summary.symmetric:
         return
     contained = {each.id for top in status.resources if top.kind == "bundle" for each in top.primitives()}

@@ -15,7 +15,7 @@ from pengine.explain.availability_types import Service
 
 
 def exclude_recovering(status: ClusterStatus, idle: list[StoppedResources]) -> list[StoppedResources]:
-    """Remove from `idle`, the list of stopped resources, those that are being recovered or whose state is unknown."""
+    """Return the stopped resources in `idle`, except those that are being recovered or whose state is unknown."""
     elsewhere = {name for each in status.services if _is_recovering_or_unknown(each) for name in names_of(each)}
     if status.summary.maintenance_mode:
         return [] if status.services else idle
@@ -52,7 +52,10 @@ def about_services(status: ClusterStatus, idle: list[StoppedResources], *, is_fe
 
 
 def about_troubled(status: ClusterStatus, found: list[Finding]) -> Iterator[Finding]:
-    """Report running services that have a failed operation but no fail count, unless `found` already mentions them."""
+    """Yield a health finding for each running service that has a failed operation but no fail count.
+
+    Services that already appear in the findings `found` are skipped.
+    """
     told = {name for each in found for name in each.resources}
     failed = {each.resource.partition(":")[0] for each in status.failures}
     for service in status.services:

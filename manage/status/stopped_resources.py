@@ -17,7 +17,10 @@ _SHOWN_MAX = 5
 
 
 class StoppedResources(Struct, frozen=True):
-    """Resources that cannot run for the same reason. The directly affected resource comes first in `names`."""
+    """A set of resources that cannot run because of the same root cause.
+
+    The first resource in `names` is affected by the cause directly.
+    """
 
     names: tuple[str, ...]
     text: str
@@ -131,7 +134,7 @@ def failure_cause(failure: FailureView) -> str:
 
 
 def _root(name: str, why: Mapping[str, InactiveReason]) -> str:
-    """Return the resource at the end of the dependency chain that `name` is waiting for."""
+    """Follow the dependencies of the stopped resource `name`, and return the resource that is the root cause."""
     seen = {name}
     while name in why and why[name].behind and why[name].behind not in seen:
         name = why[name].behind

@@ -21,7 +21,7 @@ class Hindrance(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """The cause, followed by the advice if there is any."""
+        """A message that explains why the resource cannot run, followed by a suggested fix if one is known."""
         return self.cause if self.remedy is None else f"{self.cause}: {self.remedy}"
 
 
@@ -75,7 +75,10 @@ def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[
 
 
 def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
-    """Create a reason why a resource is not running, of a kind that Pacemaker's XML output has no attribute for."""
+    """Create a reason why a resource is not running.
+
+    Use this for reasons that Pacemaker's XML output cannot represent.
+    """
     return Hindrance("", "", cause, remedy)
 
 

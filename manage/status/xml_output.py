@@ -118,7 +118,10 @@ def _node(parent: XmlTag, node: NodeView, options: ShowOptions) -> None:
 def _resource(
     parent: XmlTag, resource: ResourceView, options: ShowOptions, whole: bool, *, placed: bool = False
 ) -> None:
-    """Add a resource if the filters select it. `placed` skips the node filter because the parent has passed it."""
+    """Add a resource to the XML status if it passes the resource and node filters.
+
+    If `placed` is true, the node filter is skipped, because the resource's parent has already passed it.
+    """
     if not shown_resource(options, resource, whole):
         return
     if options.only_nodes is not None and not placed:

@@ -28,7 +28,10 @@ class WizardError(ValueError):
 
 
 class FilledWizard:
-    """A wizard with validated values for all its parameters. `texts` maps full parameter names to values."""
+    """A wizard with validated values for all its parameters.
+
+    `texts` maps names such as `virtual-ip:ip` to their values.
+    """
 
     def __init__(self, wizard: Wizard, texts: dict[str, str], own: Values, parts: dict[str, Values]) -> None:
         self.wizard = wizard
@@ -67,8 +70,9 @@ class FilledWizard:
 
 
 def is_wanted(slot: NamedParameter, given: Mapping[str, str]) -> bool:
-    """Return whether the wizard or sub-wizard that the parameter `slot` belongs to is enabled by the given
-    arguments.
+    """Return whether the wizard parameter `slot` applies, given the user's arguments.
+
+    A parameter of an optional sub-wizard applies only if the arguments enable that sub-wizard.
     """
     part = slot.part
     return part is None or part.required or any(name.startswith(f"{part.wizard}:") for name in given)
@@ -105,9 +109,9 @@ def _missing(slot: NamedParameter) -> str:
 
 
 def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> FilledWizard:
-    """Validate the given values and apply defaults. Raises WizardError with all problems found.
+    """Validate the values that the user gave to a wizard, and fill in the defaults.
 
-    `nodes` lists the cluster's nodes, if they are known.
+    Raises WizardError with all problems found. Node names are checked against `nodes` if that list is available.
     """
     all_slots = all_parameters(wizard)
     known = [slot.name for slot in all_slots]

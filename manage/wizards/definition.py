@@ -54,7 +54,8 @@ class Include(Struct, frozen=True):
 class Preparation(Struct, frozen=True):
     """A step that the user performs on the nodes before running a wizard.
 
-    `commands` is a template that receives the wizard's parameters and the distribution `family`.
+    `commands` is a template of shell commands. It can use the wizard's parameters and `family`, the Linux distribution
+    family.
     """
 
     nodes: Literal["each", "one"]
@@ -87,14 +88,17 @@ class NamedParameter(Struct, frozen=True):
 
     @property
     def required(self) -> bool:
-        """Whether the user must supply a value, provided that the wizard or sub-wizard with this parameter is
-        enabled.
+        """Whether the parameter is mandatory.
+
+        For a parameter of a sub-wizard, this applies only if the sub-wizard is used.
         """
         return self.parameter.required and not self.default
 
     @property
     def is_usual(self) -> bool:
-        """Whether the parameter belongs to the main wizard, or to a required or recommended sub-wizard."""
+        """Whether a typical run uses the parameter: it belongs to the main wizard or a required or recommended
+        sub-wizard.
+        """
         return self.part is None or self.part.required or bool(self.part.if_missing)
 
 
@@ -123,7 +127,9 @@ def load(name: str) -> Wizard:
 
 
 def _parameter(item: dict[str, Any]) -> WizardParameter:
-    """Build a parameter from its TOML table, using the example for this distribution if there is one."""
+    """Build a wizard parameter from its TOML definition, preferring an example value for the local Linux
+    distribution.
+    """
     example = item.pop("example_with", {}).get(this_family().base, item.get("example", ""))
     return WizardParameter(**(item | {"example": example}))
 

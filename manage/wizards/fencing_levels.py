@@ -17,9 +17,9 @@ LevelsByTarget = dict[tuple[str, str], list[tuple[int, str]]]
 
 
 def prepend_levels(first: FencingTopology, document: Document) -> FencingTopology:
-    """Return the cluster's fencing topology with the levels of `first` prepended for each node.
+    """Return the cluster's fencing topology with the levels in `first` inserted before each node's existing levels.
 
-    Raises WizardError if a node would have no fallback device.
+    Raises WizardError if a node has no other fence device to fall back on when the new levels fail.
     """
     count = len(first.levels)
     levels: list[FencingLevel] = []
@@ -30,9 +30,10 @@ def prepend_levels(first: FencingTopology, document: Document) -> FencingTopolog
 
 
 def _existing_levels(document: Document) -> LevelsByTarget:
-    """Return the existing fencing levels by target.
+    """Return the cluster's current fencing levels, keyed by target.
 
-    A node without levels gets one level per device, so that any single device still suffices.
+    For a node that has no levels, one level per fence device is generated. As before, any one of its devices is then
+    enough to fence it.
     """
     found: LevelsByTarget = {}
     for level in fencing_topology(document):

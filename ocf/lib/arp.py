@@ -55,8 +55,8 @@ def gratuitous_frames(mac: bytes, ip: str) -> list[bytes]:
 class ArpAnnouncer:
     """Announces the MAC address of a virtual IP to all hosts on a link.
 
-    The socket is deliberately left open. Closing a packet socket takes about 10 ms, because the kernel waits for all
-    CPUs. The resource starts faster if that is left to the background process that repeats the announcement.
+    The socket is deliberately left open, because closing a packet socket waits for all CPUs and would delay the
+    resource's start by about 10 ms. The background process that repeats the announcement closes it later.
     """
 
     def __init__(self, station: AddressBinding) -> None:

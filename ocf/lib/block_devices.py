@@ -48,10 +48,10 @@ def tag_of(device: str) -> tuple[str, str] | None:
 
 
 def numbers_of(device: str, *, search: bool = False) -> frozenset[Number] | None:
-    """Return the numbers of the block devices that a `device` parameter refers to, or None if they are unknown.
+    """Return the (major, minor) numbers of the block devices that a `device` parameter refers to, or None if unknown.
 
-    An image file refers to its loop devices, of which there may be none. With `search`, all disks are scanned for a
-    UUID or label that has no link in /dev.
+    For an image file, return the loop devices that are attached to it. If `search` is true, a UUID or label that has no
+    link in /dev is looked up by scanning all disks.
     """
     path = path_of(device, search=search)
     if path is None or not path.startswith("/"):
@@ -65,7 +65,7 @@ def numbers_of(device: str, *, search: bool = False) -> frozenset[Number] | None
 
 
 def numbers_of_mount(mount: Mount) -> frozenset[Number] | None:
-    """Return the numbers of a mount's block devices, or None if it has none or they cannot be determined."""
+    """Return the (major, minor) numbers of a mount's block devices, or None if it has none or they are unknown."""
     if mount.major:
         return frozenset({mount.filesystem})
     if not mount.source.startswith("/dev/"):
@@ -80,10 +80,10 @@ def numbers_of_mount(mount: Mount) -> frozenset[Number] | None:
 
 
 def active(numbers: Iterable[Number], fstype: str) -> str | None:
-    """Return a device that still has an active filesystem, even without a visible mount, or None.
+    """Return the path of one of the given block devices whose filesystem the kernel is still using, or None.
 
-    In a container the result is always None, because another cluster node on the same kernel may legitimately use the
-    disk.
+    A filesystem can be in use although it is not in the mount table. In a container the result is always None, because
+    another cluster node on the same kernel may legitimately use the disk.
     """
     if os.readlink("/proc/self/ns/pid") != INITIAL_PID_NAMESPACE:
         return None

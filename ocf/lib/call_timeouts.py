@@ -63,7 +63,8 @@ def run(command: Sequence[str], limit_s: float) -> CommandExit:
 def _run_child(question: Callable[[], str], reader: int, writer: int) -> None:
     """In the child process, call the function, write its result to the pipe and exit.
 
-    The standard streams are released first, so that their readers do not wait for a hung child.
+    The child first releases its inherited standard streams. Otherwise, a process that reads the agent's output would
+    block if the child hangs.
     """
     try:
         os.close(reader)

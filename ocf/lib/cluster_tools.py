@@ -9,7 +9,10 @@ LIMIT_S = 10.0
 
 
 def call_tool(name: str, *arguments: str) -> str:
-    """Run a tool and return an error message, or "" on success. The tool inherits OCF_RESOURCE_INSTANCE."""
+    """Run a cluster command-line tool and return an error message, or "" on success.
+
+    The tool inherits the agent's environment, including OCF_RESOURCE_INSTANCE.
+    """
     return _run(name, arguments)[1]
 
 

@@ -64,8 +64,8 @@ def read_url(text: str) -> Url:
 def fetch(text: str, limit_s: float, user: str = "") -> Page:
     """Fetch a URL, following redirects within the same host. Raise PageError on failure.
 
-    The request is sent from the loopback address. Status pages are often restricted to that address, and it ensures
-    that another node's server cannot respond instead. `user` has the form NAME:PASSWORD.
+    The request is sent from the loopback address, because status pages often accept only that address. This also
+    ensures that the response cannot come from another node. `user` has the form NAME:PASSWORD.
     """
     deadline = time.monotonic() + limit_s
     url = read_url(text)

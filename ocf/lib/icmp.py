@@ -86,7 +86,10 @@ def _open(family: socket.AddressFamily, source: str, stack: contextlib.ExitStack
 
 
 def _bind_source(door: EchoSocket, source: str) -> None:
-    """Bind a socket to a source interface, or to a source address if that is of the socket's family."""
+    """Bind a socket to `source`, which is an interface name or an IP address.
+
+    An address of the other IP version is ignored.
+    """
     family = _family_of(source)
     if family is None:
         door.socket.setsockopt(socket.SOL_SOCKET, _SO_BINDTODEVICE, source.encode())

@@ -15,9 +15,10 @@ from ocf.lib.netlink import Address, Kernel
 
 
 def why_permanent(address: Address, *, use_files: bool = True) -> str:
-    """Return why an IP address is one of the machine's permanent addresses, or "" if nothing indicates that it is.
+    """Return why an IP address counts as one of the machine's permanent addresses, or "" if it does not.
 
-    Set `use_files` to False in another network namespace, to which the network configuration files do not apply.
+    Set `use_files` to False for an address in another network namespace, because the machine's network configuration
+    files do not apply there.
     """
     if address.automatic or address.ip in ("127.0.0.1", "::1"):
         return "assigned by DHCP or the kernel"

@@ -40,10 +40,11 @@ def is_surely_other(mount: Mount, wanted: WantedMount, mounts: Sequence[Mount]) 
 
 
 def _is_other_tree(mount: Mount, directory: str, mounts: Sequence[Mount]) -> bool:
-    """Return whether a mount is certainly not a bind mount of `directory`.
+    """Return True only if `mount` cannot be a bind mount of `directory`.
 
-    That is certain only if the mount shows the root of a filesystem that contains no part of the path to `directory`. A
-    mount of a subdirectory may be a bind mount whose source has since been unmounted.
+    Two conditions must hold. First, neither `directory` nor any of its parents is on the mounted filesystem. Second,
+    the whole filesystem is mounted, not a subdirectory. A mounted subdirectory could be a bind mount whose source has
+    since been unmounted.
     """
     on_the_way = {each.filesystem for each in mounts if is_within(directory, each.directory)}
     return mount.root == "/" and mount.filesystem not in on_the_way

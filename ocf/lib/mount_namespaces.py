@@ -46,8 +46,8 @@ class MountTable:
             return False
 
     def receives_unmount(self, mount: Mount) -> bool:
-        """Return whether `mount`, a copy in this mount namespace, is removed by propagation when the original is
-        unmounted.
+        """Return whether mount propagation removes this namespace's copy of a mount when the agent unmounts the
+        original.
         """
         return any(parent.number == mount.parent and parent.passes_on for parent in self.mounts)
 
@@ -57,9 +57,9 @@ class MountTable:
 
 
 def all_mount_tables() -> list[MountTable]:
-    """Return the agent's own mount table, followed by those of all other mount namespaces.
+    """Return the agent's own mount table, followed by the tables of all other mount namespaces.
 
-    A namespace whose processes have different root directories has one table for each.
+    If processes in one namespace have different root directories, there is one table per root directory.
     """
     own = os.readlink("/proc/self/ns/mnt")
     views = [MountTable(_OURSELVES, own, tuple(read_mounts()))]

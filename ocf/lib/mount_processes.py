@@ -35,10 +35,11 @@ class BusyMounts:
 
 
 def users_of(busy: BusyMounts) -> list[int]:
-    """Return the processes whose working directory, root, executable, open files or mapped files are on the mounts.
+    """Return the processes whose working directory, root, executable, open files or mapped files are on the given
+    mounts.
 
     The agent and its ancestors are excluded. If the search hangs on an unresponsive file server, it is repeated without
-    accessing any file. That may miss processes, but reports no false ones.
+    accessing any file. This second search can miss processes, but never returns an unrelated one.
     """
     spared = {1, *_own_ancestry()}
     said = call_timeouts.call_in_child(lambda: " ".join(map(str, _search(busy, spared, touch=True))), _LIMIT_S)

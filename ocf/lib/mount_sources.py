@@ -28,9 +28,11 @@ def is_network(fstype: str) -> bool:
 
 
 def is_other_type(wanted: str, shown: str, kernel_types: Collection[str]) -> bool:
-    """Return whether `mount -t wanted` cannot have produced a mount of type `shown`.
+    """Return whether the filesystem type in the mount table (`shown`) certainly differs from the configured one
+    (`wanted`).
 
-    This can be decided only for types that the kernel knows. For other types, a mount helper may mount anything.
+    This can be decided only for types that the kernel knows. Other types use a mount helper, whose mounts can show any
+    type.
     """
     if wanted in _ANY_TYPE or wanted not in kernel_types or shown.startswith("fuse"):
         return False
@@ -72,9 +74,10 @@ def _is_other_share(given: str, shown: str) -> bool:
 
 
 def _is_other_host(one: str, other: str) -> bool:
-    """Return whether two hosts are certainly different.
+    """Return whether two host names or IP addresses certainly refer to different hosts.
 
-    An address cannot be compared with a name. A short name is compared with the first label of a qualified name.
+    For an address and a name, this is unknown, so the result is False. A short name is compared with the first label of
+    a fully qualified name.
     """
     addresses = [_address(name) for name in (one, other)]
     if None not in addresses:

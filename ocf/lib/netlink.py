@@ -226,9 +226,9 @@ class Kernel:
             raise KernelRefused(error.errno, f"{name}: {error.strerror}") from error
 
     def route_to(self, ip: str, interface: KernelInterface | None = None) -> tuple[str, int] | None:
-        """Return the interface and prefix length of the most specific route to an address in the main table.
+        """Return the interface and prefix length of the most specific route to an address in the main routing table.
 
-        A default route does not identify a network, so the prefix length of a single host is returned for it.
+        If only the default route matches, the subnet is unknown, and the prefix length is 32 (128 for IPv6).
         """
         family = socket.AF_INET6 if ":" in ip else socket.AF_INET
         wanted = socket.inet_pton(family, ip)
@@ -401,7 +401,10 @@ def _promote_secondaries_request(index: int, *, promote: bool) -> bytes:
 
 @contextmanager
 def _namespace_lock() -> Iterator[None]:
-    """Lock the network namespace, so that one agent cannot reset promote_secondaries while another needs it."""
+    """Hold a lock that is shared by all agents in this network namespace.
+
+    The lock prevents one agent from resetting the `promote_secondaries` sysctl while another still needs it.
+    """
     descriptor = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)

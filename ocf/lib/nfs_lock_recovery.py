@@ -44,11 +44,13 @@ def statd_directory() -> Path:
 
 
 def defer_notification() -> None:
-    """Queue the NFS clients that hold locks for a later restart notification, and suppress the system's sm-notify.
+    """Postpone the restart notifications to NFS clients that hold locks. Call this before the NFS server starts.
 
-    Call this before the NFS server starts. The system's sm-notify would send from the node's own address and then
-    discard the client list. If it found no clients, it would end the grace period. It is suppressed through its pid
-    file, because it does nothing if that file exists.
+    This saves the client list and disables the sm-notify that the system would run. That sm-notify would send from the
+    node's own address instead of the virtual IP, and then discard the list. With an empty list, it would end the lock
+    grace period early.
+
+    sm-notify is disabled by creating its pid file, because it does nothing if that file exists.
     """
     save_clients()
     for file in (statd_directory() / _HOLDING).iterdir():
@@ -74,7 +76,10 @@ def make_directories(directory: Path, owner: os.stat_result) -> None:
 
 
 def owner() -> os.stat_result:
-    """Return a stat result whose owner is the user that statd runs as. Raise AgentError if statd is not installed."""
+    """Return the stat(2) data of statd's client directory, which shows the user and group that statd runs as.
+
+    Raise AgentError if statd is not installed.
+    """
     try:
         return (statd_directory() / _HOLDING).stat()
     except FileNotFoundError:
@@ -83,7 +88,10 @@ def owner() -> os.stat_result:
 
 
 def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
-    """Start sm-notify for each source address, or for the node's own address if none is given."""
+    """Start sm-notify to inform NFS clients that the server has restarted.
+
+    One process is started for each source address in `addresses`. If the list is empty, the node's own address is used.
+    """
     stop_notification()
     untold, user = statd_directory() / _PENDING, owner()
     directories = {address: STATE / _BY_ADDRESS / (address or "node") for address in addresses or [""]}
@@ -99,8 +107,10 @@ def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
 
 
 def _with_source_address(address: str, directory: Path, command: Sequence[str]) -> list[str]:
-    """Return the sm-notify command that sends NFS restart notifications from `address`. sm-notify rejects an address
-    without a host name, so the command uses a private /etc/hosts that lists the address as its own name.
+    """Return the sm-notify command that sends NFS restart notifications from `address`.
+
+    sm-notify rejects a source address that does not resolve to a host name. The command therefore runs with a private
+    copy of /etc/hosts that has an entry for the address.
     """
     try:
         ip_address(address)

@@ -14,7 +14,7 @@ _PROGRAM_S = 600.0
 def run(command: Sequence[str], wrong: str) -> str:
     """Run a program, which may daemonise, and return its output.
 
-    On failure, raise AgentError with the prefix `wrong` and the program's error message.
+    On failure, raise AgentError. Its message consists of the text in `wrong`, followed by the program's error message.
     """
     try:
         process = subprocess.Popen(
@@ -40,9 +40,10 @@ def run(command: Sequence[str], wrong: str) -> str:
 
 
 def _error_line(text: str) -> str:
-    """Extract the most informative error line from a program's output.
+    """Extract the most informative error message from a program's output.
 
-    Web servers append a summary to their errors, and Apache splits an error over two lines.
+    The last line is not always suitable: web servers print a summary after the error, and Apache splits an error over
+    two lines.
     """
     lines = [line for line in text.replace(":\n", ": ").splitlines() if line.strip() and "AH00558" not in line]
     telling = [line for line in lines if "[emerg]" in line or "rror" in line or "could not" in line]

@@ -35,8 +35,8 @@ def is_mounted_at_boot(mount: Mount) -> bool:
 def belongs_to_machine(mount: Mount, device: str) -> bool:
     """Return whether the mount on a Filesystem resource's directory belongs to the operating system, not the resource.
 
-    `device` is the resource's device parameter. If /etc/fstab and the resource name the same device and directory, the
-    mount belongs to the resource. A shared disk that stayed mounted after a stop would be corrupted when the next node
+    `device` is the resource's device parameter. A mount of that device belongs to the resource even if /etc/fstab also
+    lists it. Otherwise a stop would leave a shared disk mounted, and the disk would be corrupted when the next node
     mounts it.
     """
     if is_system_mount(mount):

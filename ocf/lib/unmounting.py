@@ -43,7 +43,7 @@ class OwnedMounts:
     """Whether the filesystem belongs exclusively to the resource."""
 
     def covers(self, view: MountTable, mount: Mount) -> bool:
-        """Return whether the stop must remove this mount."""
+        """Return whether a mount belongs to the resource and must be unmounted when the resource stops."""
         if mount.filesystem != self.mount.filesystem:
             return False
         if self.whole and is_within(mount.root, self.mount.root):
@@ -54,7 +54,7 @@ class OwnedMounts:
 
 @dataclass(frozen=True, slots=True)
 class Deadlines:
-    """The deadlines of a stop, on the monotonic clock."""
+    """The time limits for unmounting a filesystem during a stop action, on the monotonic clock."""
 
     kill: float
     """The time after which processes that ignored SIGTERM receive SIGKILL."""
@@ -96,7 +96,10 @@ def _detached(device: str, directory: str, fstype: str) -> Mount:
 
 
 def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequence[Mount]) -> bool:
-    """Return whether the resource owns the whole filesystem: it is on a block device that the system does not use."""
+    """Return whether a mounted filesystem belongs entirely to the resource.
+
+    This is true if the resource mounts a block device that the operating system does not also mount elsewhere.
+    """
     if wanted.bind or mount.fstype not in block_devices.disk_types():
         return False
     elsewhere = [each for each in ours if each.filesystem == mount.filesystem and each.directory != directory]
@@ -104,7 +107,10 @@ def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequ
 
 
 class Unmounting:
-    """One stop operation, which tracks the processes already signalled and the unresponsive file servers."""
+    """Unmounts a resource's filesystem during one stop action.
+
+    It tracks which processes have been signalled and which file servers are unresponsive.
+    """
 
     def __init__(self, claim: OwnedMounts, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
         self._claim = claim
@@ -143,9 +149,11 @@ class Unmounting:
         return self._unmount_others(all_mount_tables()) or self._still_active()
 
     def _unmount_others(self, views: list[MountTable]) -> str:
-        """Unmount the resource's additional mounts in all mount namespaces, and return the first error or "".
+        """Unmount any other mounts of the resource's filesystem, in all mount namespaces. Return the first error, or
+        "".
 
-        The main mount is skipped, and so are the copies that mount propagation removes together with it.
+        The mount on the configured directory is skipped. So are its propagated copies, which disappear when it is
+        unmounted.
         """
         at_home = any(self._is_main_mount(mount) for mount in views[0].mounts)
         reasons = [
@@ -177,8 +185,8 @@ class Unmounting:
     def _umount(self, mount: Mount) -> str:
         """Run umount(8) and return an error message, or "" on success.
 
-        The command is used because it calls type-specific helpers. The path comes from the kernel, so -c skips
-        resolving it.
+        Unlike the system call, the command runs helpers such as umount.nfs. The option -c stops it from resolving the
+        path, which is already canonical.
         """
         force = ["-f"] if is_network(mount.fstype) and self._is_dead(mount) else []
         left = max(_ROUND_S, self._limits.end - time.monotonic())
@@ -202,7 +210,11 @@ class Unmounting:
         return self._dead[mount.filesystem]
 
     def _still_active(self) -> str:
-        """Return an error message if the filesystem is still active through a detached mount, otherwise ""."""
+        """Return an error message if the kernel still uses the filesystem although it is unmounted, as after `umount
+        -l`.
+
+        Otherwise return "".
+        """
         if not self._claim.whole or self._shared():
             return ""
         # A released loop device may already have been reused for something else.
@@ -241,9 +253,10 @@ class Unmounting:
         )
 
     def _signal_users(self, users: list[int]) -> None:
-        """Send SIGTERM once to each process, or SIGKILL once half of the timeout has passed.
+        """Signal the processes that keep the filesystem busy.
 
-        Children that a process starts after receiving SIGTERM are part of its shutdown, so they get no SIGTERM.
+        Each process gets one SIGTERM. After half of the stop timeout, SIGKILL is sent instead. Children that a process
+        starts after receiving SIGTERM are part of its shutdown, so they get no SIGTERM.
         """
         if time.monotonic() >= self._limits.kill:
             number, chosen = signal.SIGKILL, users

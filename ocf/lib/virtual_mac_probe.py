@@ -39,10 +39,11 @@ class MacProbeResult(Enum):
 def probe_mac(
     tried: KernelInterface, own: KernelInterface, neighbours: Sequence[Neighbour], limit_s: float
 ) -> MacProbeResult:
-    """Test whether the network delivers frames from the virtual MAC address of the interface `tried`.
+    """Test whether the network delivers frames that are sent from a virtual MAC address.
 
-    The neighbours are probed from both `tried` and the node's `own` interface, which must be on the same link. The
-    switch has `limit_s` seconds to learn the MAC address's new port.
+    `tried` is the interface with the virtual MAC address, and `own` is the node's normal interface on the same link.
+    The neighbours are probed from both interfaces for comparison. The test allows `limit_s` seconds for the switch to
+    learn the MAC address's new port.
     """
     began, is_anybody = time.monotonic(), False
     with _listener(tried) as new, _listener(own) as old:

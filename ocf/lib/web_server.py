@@ -67,7 +67,10 @@ class RunningServer:
 
 
 def running(call: Call, server: Server) -> RunningServer | None:
-    """Return the resource's running server, even if it was started outside the cluster, or None."""
+    """Return the resource's web server process, or None if it is not running.
+
+    It may have been started outside the cluster.
+    """
     noted = _recorded_server(call, server)
     if noted is not None and processes.lives(noted.main):
         return noted
@@ -170,10 +173,10 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
 
 
 def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
-    """Make the server reopen its log files if they were renamed or removed.
+    """Make the web server reopen its log files if they were renamed or removed.
 
-    The distribution's logrotate script signals only its own systemd unit, which is not running. The server would keep
-    writing to a deleted file and fill the disk.
+    The distribution's logrotate script signals only a server that systemd started. Without this function, a server
+    started by the cluster would keep writing to a deleted file and fill the disk.
     """
     noted = set((read_state(_logs_state(call, server)) or "").splitlines())
     if not noted <= _logs(found):

@@ -60,7 +60,7 @@ class Occurrence(Struct, frozen=True, omit_defaults=True):
 
 
 class Interruption(Struct, frozen=True):
-    """A stop or demotion whose cause is to be traced. If `resource` is empty, it is the fencing of `node`."""
+    """A stop, demotion or fencing whose root cause is to be found. For the fencing of `node`, `resource` is empty."""
 
     resource: str
     node: str

@@ -17,7 +17,7 @@ from pengine.working_set.cluster_model import Cluster
 
 
 class _Role(Struct, frozen=True):
-    """The bundle, service part and bundle node that a replicated resource belongs to. See `Result` for the fields."""
+    """The position of a replicated resource in its service or bundle. The fields are the same as in `Result`."""
 
     bundle: str
     part: str
@@ -25,9 +25,10 @@ class _Role(Struct, frozen=True):
 
 
 class ResultReader:
-    """Extracts operation results from patches.
+    """Extracts resource operation results from CIB patches for incident tracking.
 
-    It remembers where each primitive last ran, because a probe that reports "not running" matters only on that node.
+    The reader remembers the node on which each primitive last ran. A probe that reports "not running" is relevant only
+    if it comes from that node.
     """
 
     def __init__(self) -> None:
@@ -38,7 +39,7 @@ class ResultReader:
     ) -> tuple[Result, ...]:
         """Return the operation results in timestamped CIB patches that are relevant to incident tracking.
 
-        The other arguments give the state after the patches.
+        `document`, `cluster` and `services` describe the cluster after the patches have been applied.
         """
         entries = [(at, each) for at, patch in patches for each in _entries(patch, document) if self._matters(each)]
         parts = (part for each in services for part in each.parts)

@@ -47,9 +47,9 @@ class _Plan(Struct, frozen=True):
 
 
 class Tracer:
-    """Finds out why resources were stopped or demoted, or nodes fenced, by rerunning the scheduler on recorded inputs.
+    """Determines why resources were stopped or demoted, or nodes fenced, by rerunning the scheduler on recorded inputs.
 
-    The list of inputs is fixed, so scheduler runs are shared between the searches.
+    The inputs do not change, so the result of each scheduler run is cached and reused for all these events.
     """
 
     def __init__(self, inputs: Sequence[Input], wanted: Sequence[Interruption]) -> None:
@@ -72,9 +72,9 @@ class Tracer:
         return found
 
     def _until_first_planned(self, wanted: Interruption) -> Generator[None, None, list[Input]]:
-        """Return the recorded scheduler inputs up to the one that first planned the given stop, demotion or fencing.
+        """Return the recorded scheduler inputs, up to the one from which a stop, demotion or fencing was first planned.
 
-        Only the latest run of consecutive inputs that all plan it is considered.
+        If the action was planned on several separate occasions, the most recent occasion is used.
         """
         place = wanted.resource, wanted.node
         inputs = [each for each in self._inputs if each.at <= wanted.until]
@@ -153,9 +153,10 @@ def _decide(given: Input, places: set[_Place]) -> _Plan:
 
 
 def _without_hold(status: NodeStatus) -> NodeStatus:
-    """Return a node's status with the join state `member` if it is `pending` while awaiting a manual fencing.
+    """Return a node's status with its join state changed from `pending` to `member`, if it is expected to be a member.
 
-    The scheduler would plan stops for a pending node, but the DC does not execute those stops.
+    Such a node is kept pending while a manual fencing is awaited. Without this change, a replay of the scheduler would
+    plan stops on the node that the DC never executed.
     """
     if (status.attributes.get("join"), status.attributes.get("expected")) != ("pending", "member"):
         return status

@@ -33,7 +33,10 @@ _SECTIONS = ("options", "nodes", "resources", "constraints", "tags", "resource_d
 
 
 class Change(NamedTuple):
-    """A difference between two scheduler inputs. `undo` reverts it in the newer input or in any later one."""
+    """A difference between two scheduler inputs.
+
+    The function `undo` takes a cluster state that includes the change, and returns that state without it.
+    """
 
     event: Occurrence
     undo: Callable[[ClusterState], ClusterState]
@@ -93,8 +96,9 @@ def _restore(before: ClusterState, section: str, name: str, state: ClusterState)
 def _with_object_details(
     before: ClusterState, after: ClusterState, changed: list[tuple[str, str]], change: Change
 ) -> Change:
-    """Return a configuration change with details added: the names of the changed objects, or the node and its
-    attribute.
+    """Return a configuration change with the names of the changed objects added.
+
+    If only one node attribute changed, also identify the node and the attribute.
     """
     event, undo = replace(change.event, objects=tuple(name for _, name in changed[:OBJECTS_MAX])), change.undo
     if len(changed) != 1 or changed[0][0] != "nodes":

@@ -19,7 +19,7 @@ FAILURE_SUFFIX = "_last_failure_0"
 
 
 class Input(Struct, frozen=True, eq=False):
-    """A state of the CIB, with the time in milliseconds since the epoch."""
+    """A recorded scheduler input: the cluster state at one point in time, given in milliseconds since the epoch."""
 
     at: int
     state: ClusterState
@@ -40,7 +40,11 @@ class Timeline:
         return has_budget and _may_be_a_cause(patch)
 
     def add(self, state: ClusterState, at: int, document: object) -> None:
-        """Record a scheduler input. `document` is a different object each time that the whole CIB has been reloaded."""
+        """Record a scheduler input for the time `at`.
+
+        `document` is the CIB that the input came from. Only its identity is used, to detect that the whole CIB was
+        reloaded.
+        """
         if self.inputs and at < self.inputs[-1].at:  # the clock was set back
             self.inputs.clear()
             self._document_starts.clear()
@@ -55,7 +59,7 @@ class Timeline:
         self._spent += max(len(state.resources), 50)
 
     def forget(self, before: int) -> None:
-        """Drop the inputs that had been superseded by this time."""
+        """Discard the scheduler inputs that a newer input had already replaced at the time `before`."""
         while len(self.inputs) > 1 and self.inputs[1].at < before:
             self.inputs.popleft()
 

@@ -28,7 +28,7 @@ class NameValueSet(msgspec.Struct):
 
 
 class NameValueBlock(msgspec.Struct):
-    """All name/value sets of one kind under an element, in order of precedence."""
+    """All attribute sets of one type, such as `meta_attributes`, that belong to an element, in order of precedence."""
 
     sets: tuple[NameValueSet, ...] = ()
     has_rules: bool = False
@@ -214,11 +214,13 @@ class Source:
 
 
 class ClusterState(msgspec.Struct):
-    """The whole CIB as typed values. The state owns the document that it was parsed from.
+    """The whole CIB, parsed into typed values. The XML document belongs to this object and changes only through
+    `apply`.
 
-    `apply` preserves the identity of everything that is unchanged: each node, resource, constraint, operation history,
-    node state and ticket list, and each field as a whole. A cache may therefore compare these objects by identity,
-    provided that it keeps a reference so that the identity is not reused.
+    The new state that `apply` returns reuses the same Python objects for everything that did not change. This holds for
+    each node, resource, constraint, operation history, node state and ticket list, and for each field as a whole. A
+    cache can therefore detect changes by object identity, provided that it keeps a reference to each object so that its
+    `id` is not reused.
     """
 
     source: Source | None

@@ -158,7 +158,10 @@ class ConstraintReader:
 
 
 def ping_bans(nodes: Sequence[NodeDefinition]) -> Constraints:
-    """Return constraints that ban all resources from legacy ping nodes. They follow the configured constraints."""
+    """Return location constraints that ban all resources from legacy ping nodes.
+
+    These generated constraints are listed after the configured ones.
+    """
     return tuple(
         LocationDefinition(
             id=f"pcmk__ping-ban-{node.id}",
@@ -177,9 +180,9 @@ def ping_bans(nodes: Sequence[NodeDefinition]) -> Constraints:
 
 
 def _locations(element: Element, resolver: SetReader) -> Iterator[LocationDefinition]:
-    """Yield one definition for each top-level rule of a location constraint.
+    """Parse a location constraint, yielding a separate `LocationDefinition` for each of its top-level rules.
 
-    The rules in the constraint's `lifetime` element are added to each as a further condition.
+    If the constraint has a `lifetime` element, its rules become an additional condition of every definition.
     """
     lifetime: list[Rule] = [
         parse_rule(resolver.resolve(item), resolver.zone, resolver.resolve)

@@ -14,9 +14,10 @@ class References:
     __slots__ = ("_all", "_changes", "_sections")
 
     def __init__(self, sections: Iterable[Element], changes: ElementChanges | None) -> None:
-        """Create an index of the elements in the CIB's top-level `sections`.
+        """Create an index, by ID, of the elements in the CIB's top-level `sections`.
 
-        `sections` is iterated for every lookup, so passing the `cib` element itself always gives its current children.
+        `sections` is iterated again for every lookup. Pass the `cib` element itself to include sections that are added
+        or replaced later.
         """
         self._all = sections
         self._changes = changes
@@ -26,7 +27,10 @@ class References:
             changes.on_forget(self._forget, self._sections.clear)
 
     def resolve(self, element: Element) -> Element:
-        """Return the first element that `id-ref` refers to, or the element itself if there is none."""
+        """Return the element that this element's `id-ref` points to.
+
+        If nothing is referenced, return `element` itself.
+        """
         reference = element.get("id-ref")
         if reference is None:
             return element

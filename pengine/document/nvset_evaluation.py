@@ -11,7 +11,10 @@ _CANCELLED = "#default"
 
 
 def evaluate(block: NameValueBlock, context: RuleContext) -> dict[str, str]:
-    """Return the values of the sets whose rules are satisfied. The first value of a name takes precedence."""
+    """Return the name/value pairs of the attribute sets whose rules are satisfied.
+
+    If a name is repeated, the first wins.
+    """
     values: dict[str, str] = {}
     for item in block.sets:
         if item.rule is not None and not passes(item.rule, context):

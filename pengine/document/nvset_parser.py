@@ -28,13 +28,17 @@ class SetReader:
         return self._references.resolve(element)
 
     def block(self, parent: Iterable[Element], tag: str, bootstrap_first: bool = False) -> NameValueBlock:
-        """Parse the sets with this tag under `parent`, sorted by descending score and then in reverse
-        document order.
+        """Parse the attribute sets with the XML tag `tag` under `parent`, and return them in order of precedence.
+
+        Higher scores come first. Among sets with equal scores, the last in the document comes first.
         """
         return self.block_of([child for child in parent if child.tag == tag], bootstrap_first)
 
     def block_of(self, elements: list[Element], bootstrap_first: bool = False) -> NameValueBlock:
-        """Parse set elements, given in document order, and sort them by precedence."""
+        """Parse attribute set elements, such as `meta_attributes`, and return them in order of precedence.
+
+        `elements` must be in document order.
+        """
         if not elements:
             return EMPTY_BLOCK
         resolved = [self.resolve(element) for element in elements]

@@ -24,7 +24,11 @@ T = TypeVar("T")
 
 
 class CachedPart(Generic[T]):
-    """A parsed value, with the change counter at which it was parsed and the other elements that it depends on."""
+    """The cached result of parsing an XML element.
+
+    To detect stale results, it records the CIB's change counter at the time of parsing, and the other elements that the
+    parser read.
+    """
 
     __slots__ = ("contents", "listings", "read_at", "value")
 
@@ -38,10 +42,12 @@ class CachedPart(Generic[T]):
 
 
 class ElementChanges:
-    """Tracks when each XML element last changed, and collects the dependencies of the value being parsed.
+    """Tracks when each XML element of the CIB last changed, so that cached parse results can be invalidated.
 
-    Invariant: `_changed` holds the latest change counter of every element in the tree whose subtree has changed.
-    `_relisted` does the same for every element whose children were added, removed or given another id.
+    It also records which other elements the parser reads while it parses an element.
+
+    Invariant: for every element whose subtree has changed, `_changed` holds the counter value of the latest change.
+    `_relisted` holds the same for every element whose children were added, removed or given another ID.
     """
 
     __slots__ = (
@@ -79,14 +85,18 @@ class ElementChanges:
         self._closers.append(close)
 
     def close(self) -> None:
-        """Clear all caches, to break the reference cycles between them and this object."""
+        """Clear all registered parse caches, to break the reference cycles between the caches and this change
+        tracker.
+        """
         for close in self._closers:
             close()
         for kept in (self._forgetters, self._closers, self._changed, self._relisted):
             kept.clear()
 
     def record(self, root: Element, entries: list[JournalEntry]) -> None:
-        """Record the changes that journal entries describe for the tree at `root`."""
+        """Mark elements of the XML tree `root` as changed, according to `entries` from the document's change
+        journal.
+        """
         self.now += 1
         for entry in entries:
             if isinstance(entry, AttributesChanged):
@@ -113,7 +123,7 @@ class ElementChanges:
             self.replaced = self.now
 
     def _forget(self, gone: Element) -> None:
-        """Drop all references to a removed subtree. If it is inserted again, it is parsed again."""
+        """Remove a deleted XML subtree from the parse caches. If the subtree is inserted again, it is parsed again."""
         for element in gone.iter():
             self._changed.pop(element, None)
             self._relisted.pop(element, None)
@@ -149,7 +159,7 @@ class PartCache(Generic[T]):
     def __init__(self, changes: ElementChanges | None, read: Callable[[Element], T]) -> None:
         """Create a cache for the results of `read`, a function that parses an XML element.
 
-        If `changes` is None, no patches will follow and nothing is cached.
+        `changes` tracks modifications of the CIB. Pass None if the CIB is parsed only once, which disables caching.
         """
         self._changes = changes
         self._read = read
@@ -196,9 +206,10 @@ def _closed(element: Element) -> NoReturn:
 
 
 def cached_reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
-    """Wrap the parsing function `read` in a cache.
+    """Return a caching version of `read`, a function that parses an XML element.
 
-    If `changes` is None, no patches will follow, and `read` is returned as it is.
+    `changes` tracks modifications of the CIB. Pass None if the CIB is parsed only once, and `read` is returned
+    unchanged.
     """
     if changes is None:
         return read

@@ -27,7 +27,9 @@ _QUORUM = {REASON_NO_QUORUM: "no-quorum", REASON_QUORUM_FREEZE: "quorum-freeze"}
 
 
 def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
-    """Explain a resource's actions that are in the graph, and its required actions that are unrunnable."""
+    """Return an explanation of each action of a resource that is in the transition graph, or is needed but
+    cannot run.
+    """
     views: list[ActionView] = []
     for action in resource.work.actions:
         done = bool(action.flags & IN_GRAPH)
@@ -123,7 +125,7 @@ def _why_up(cluster: Cluster, action: Action, resource: Resource) -> Reason:
 
 
 def _required_by(cluster: Cluster, action: Action) -> Reason:
-    """Trace a required action back to another resource's action or to a configuration change."""
+    """Find what made an action necessary: an action of another resource, or a configuration change."""
     seen = {action.id}
     current = action
     while current.required_by is not None and current.required_by.id not in seen:

@@ -22,14 +22,17 @@ STRUCTURAL = frozenset({"container", "remote", "bundle", "not-considered"})
 
 
 def unmanaged_ancestor(resource: Resource) -> str:
-    """Return the id of the highest unmanaged ancestor, or of the resource itself. That is where to set is-managed."""
+    """Return the ID of the resource on which `is-managed` must be set to make an unmanaged resource managed again.
+
+    This is its outermost unmanaged group, clone or bundle, or else the resource itself.
+    """
     while resource.parent is not None and not resource.parent.managed:
         resource = resource.parent
     return resource.base_id
 
 
 def effective_contributions(rows: list[Contribution]) -> list[Contribution]:
-    """Return the score contributions without those that were rolled back."""
+    """Return the recorded changes to a resource's node scores, omitting those that the scheduler later rolled back."""
     kept: list[Contribution] = []
     by_node: dict[str, list[Contribution]] = {}
     for row in rows:
@@ -76,7 +79,10 @@ def node_state(cluster: Cluster, node: Node) -> Reason | None:
 
 
 def obstacles(cluster: Cluster, resource: Resource, node: Node, rows: list[Contribution]) -> list[Reason]:
-    """Return all reasons why a resource cannot run on a node. `rows` are its score contributions for that node."""
+    """Return all reasons why a resource cannot run on a node.
+
+    `rows` lists the changes made to its score on that node.
+    """
     found: list[Reason] = []
     state = node_state(cluster, node)
     if state is not None and not (node.is_guest and node.online):
@@ -136,7 +142,10 @@ def _contribution_reasons(cluster: Cluster, resource: Resource, node: Node, row:
 
 
 def ticket_reason_kind(cluster: Cluster, ticket: str, if_revoked: str) -> str:
-    """Return the kind of reason for an unusable ticket, which is either revoked or granted but in standby."""
+    """Return the reason code for a ticket that does not let resources run.
+
+    The code is `ticket-standby` if the ticket is granted but in standby, and the value of `if_revoked` otherwise.
+    """
     return "ticket-standby" if cluster.tickets.get(ticket) == (True, True) else if_revoked
 
 
@@ -224,7 +233,7 @@ def _with_primary(resource: Resource, node: Node, identifier: str) -> Reason:
 
 
 def colocated_places(colocation: Colocation) -> list[str]:
-    """Return the names of the nodes to which a colocation's primary is assigned in the required role."""
+    """Return the names of the nodes on which a colocation's `with-rsc` resource will run in the required role."""
     primary, role = colocation.primary, colocation.primary_role
     if role == UNKNOWN:
         return [node.name for node in assigned_nodes(primary)]

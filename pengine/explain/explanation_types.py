@@ -17,11 +17,11 @@ FAILURE_KINDS = (
 
 
 class Reason(msgspec.Struct):
-    """A reason for a placement or an action, identified by `kind`.
+    """A machine-readable reason why the scheduler chose a placement or an action.
 
-    `manage.simulation.explanation_messages` has the text and the remedy for each kind. `subject` is the related
-    resource, ticket or node. `constraint` is the id of a constraint or history entry. `detail` holds other data such as
-    scores, and `node` is the node that the reason applies to.
+    `kind` is the type of reason, for which `manage.simulation.explanation_messages` has a message and a suggested fix.
+    `subject` is the related resource, ticket or node. `constraint` is the ID of a constraint or history entry. `detail`
+    holds other data such as scores, and `node` is the node that the reason applies to.
     """
 
     kind: str
@@ -61,7 +61,9 @@ class ActionWait(msgspec.Struct):
 
 
 class ActionView(msgspec.Struct):
-    """The explanation of an action: why it was scheduled, its prerequisites, and why it is unrunnable if it is."""
+    """The explanation of a scheduled action: why it is needed, what it waits for, and anything that prevents it from
+    running.
+    """
 
     task: str
     resource: str
@@ -94,14 +96,14 @@ class PartView(msgspec.Struct):
 
     @property
     def destination(self) -> str | None:
-        """The node on which the primitive runs after the transition, if any."""
+        """The node on which the primitive runs after the transition, unless it is stopped by then."""
         if self.verdict == "kept":
             return self.current[0] if self.current else None
         return None if self.verdict in ("stops", "stopped", "waits") else self.target
 
     @property
     def failure(self) -> Reason | None:
-        """The most informative cause that is a failed operation, if any."""
+        """The failed operation that best explains the primitive's state, or None if no failure is among the causes."""
         return next((each for kind in FAILURE_KINDS for each in self.causes if each.kind == kind), None)
 
 

@@ -53,8 +53,8 @@ class NothingToExplain(Exception):
 def explain(cluster: Cluster, name: str, node_name: str | None = None) -> Explanation:
     """Explain the placement of a resource or clone instance, for one node or for all nodes.
 
-    Call this after the graph has been built. The name of a cloned resource selects all its instances. Raise
-    `NothingToExplain` for an unknown name.
+    The scheduler must already have built the transition graph for `cluster`. The name of a cloned resource selects all
+    its instances. Raise `NothingToExplain` for an unknown name.
     """
     node: Node | None = None
     if node_name is not None:
@@ -309,8 +309,9 @@ class _Explainer:
         return [why for why in told if why.kind != "required-by-itself"][:1] or told[:1]
 
     def _why_guest_failed(self, resource: Resource) -> list[Reason]:
-        """Return a reason for each unclean node that hosts a guest node or container in which the resource is
-        running.
+        """Explain the recovery of a resource that runs in a guest node or container.
+
+        Return one reason per unclean host.
         """
         launchers = (node.connection.launcher for node in resource.found.running_on if node.connection is not None)
         hosts = (host for each in launchers if each is not None for host in each.found.running_on if host.unclean)

@@ -38,10 +38,12 @@ Decided = Callable[[], tuple[Cluster, Graph]]
 
 
 def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[Service]:
-    """Return the state of each service, in resource order. The scheduler must not have been run on `cluster` yet.
+    """Return the availability of each service, in the order of the configured resources.
 
-    The callback `decided` is called only if a service is down, and may run the scheduler on this same cluster object.
-    If `dated` is false, the time when each service was last healthy (`Service.well_at`) is not computed, which avoids
+    Call this before running the scheduler on `cluster`. If a service is down, the callback `decided` is called to
+    obtain the scheduler's plan. The callback may run the scheduler on the same `cluster` object.
+
+    Set `dated` to false to skip computing when each service was last healthy (`Service.well_at`), which requires
     reading every operation history.
     """
     failures: dict[str, list[FailedOperation]] = {}
@@ -108,9 +110,9 @@ def _containers(resource: Resource) -> list[Resource]:
 
 
 def _part_name(primitive: Resource) -> str:
-    """Return the name that a primitive shares with the equivalent instances of its clone or bundle.
+    """Return the name that all instances of a cloned or bundled primitive have in common.
 
-    For a container, this is the id of its bundle.
+    For a bundle's container, this is the ID of the bundle.
     """
     parent = primitive.parent
     return parent.id if parent is not None and parent.kind == BUNDLE else primitive.base_id
@@ -130,7 +132,10 @@ def _needs_promotion(primitive: Resource) -> bool:
 
 
 class _ServiceStatus:
-    """Derives a service's state from the status section alone. At this stage, `down` covers every kind of outage."""
+    """Derives a service's state from the CIB's status section, without running the scheduler.
+
+    Every outage is reported as `down`. `_RecoveryForecast` later determines whether the service is being recovered.
+    """
 
     def __init__(self, cluster: Cluster, resources: list[Resource], failures: dict[str, list[FailedOperation]]) -> None:
         self._cluster = cluster
@@ -166,7 +171,10 @@ class _ServiceStatus:
 
     @cached_property
     def _healthy(self) -> list[tuple[Resource, Node]]:
-        """The healthy primitives and their nodes. An instance of a cloned group needs all members to be healthy."""
+        """The service's healthy primitives and the nodes on which they run.
+
+        A member of a cloned group counts as healthy only if all members of that group instance are healthy.
+        """
         places = [(each, node) for each in self._wanted for node in _healthy_nodes(each)]
         if self._resources[0].kind != CLONE:
             return places
@@ -233,8 +241,9 @@ class _ServiceStatus:
         return ""
 
     def _unconnected_hosts(self, *, is_served: bool) -> tuple[str, ...]:
-        """Return the remote nodes that last ran a primitive of the service and are neither connected nor known to be
-        lost.
+        """Return the remote nodes that last ran part of the service and whose state is unknown.
+
+        These nodes are not connected, but are not known to be lost either.
         """
         if is_served:
             confirmed = {_part_name(each) for each, node in self._healthy if not is_connecting(node)}
@@ -287,7 +296,10 @@ class _ServiceStatus:
         return f"{alone.base_id} is unmanaged and would not be recovered after a failure" if alone is not None else ""
 
     def _newest_failure(self, monitors_since: int = 0) -> str:
-        """Describe the newest failure. A monitor that failed before `monitors_since` belongs to an earlier outage."""
+        """Describe the service's most recent failed operation.
+
+        Monitors that failed before the time `monitors_since` are ignored, because they belong to an earlier outage.
+        """
         names = dict.fromkeys(each.base_id for each in (*self._all, *_containers(self._resources[0])))
         failures = [
             each
@@ -332,9 +344,9 @@ class _ServiceStatus:
         return min(recent, default=last if last > up or not ups else 0)
 
     def _is_history_complete(self, since: int) -> bool:
-        """Return whether the operation history is complete enough to show that the service has not run after `since`.
+        """Return whether the operation history proves that the service has not run after the time `since`.
 
-        It may not be, because a node's history is erased when the node is fenced.
+        The history can have gaps, because a node's history is erased when the node is fenced.
         """
         if any(each.found.failed and node.online for each in self._all for node in each.found.running_on):
             return True
@@ -345,10 +357,10 @@ class _ServiceStatus:
         )
 
     def _last_healthy_at(self) -> int:
-        """Estimate the last time at which monitors had confirmed all of the service's monitored primitives as healthy.
+        """Estimate the last time at which monitors confirmed that all monitored primitives of the service were healthy.
 
-        The estimate relies on two facts: monitors repeat at fixed intervals from their first run, and a monitor that
-        exceeded its timeout would have been recorded.
+        The time is calculated from each monitor's first run and its fixed interval. A run whose timeout has passed must
+        have succeeded, because a failure or timeout would have been recorded.
         """
         newest: dict[str, int] = {}
         for each, node in self._healthy:
@@ -399,7 +411,9 @@ class _RecoveryForecast:
         self._unclean = tuple(node.name for node in cluster.nodes if node.unclean and cluster.options.fencing_enabled)
 
     def refine(self, service: Service) -> Service:
-        """Return the service with its refined state: being started, waiting, or staying down."""
+        """Return a service that is down with a more precise state from the scheduler's plan: starting, waiting or
+        staying down.
+        """
         found = self._with_state(service)
         # A failure that neither began this outage nor prevents the start is not its cause.
         return found if found.since or found.state == "down" else replace(found, cause="")
@@ -443,8 +457,8 @@ class _RecoveryForecast:
     def _awaited_connections(self) -> list[str]:
         """The remote nodes whose pending connection attempts are delaying the start of resources.
 
-        The DC withholds starts while such a node may be running the same resources. The list is empty if another
-        pending operation explains the delay.
+        Until such a node is connected, it might still be running the resources, so the DC does not start them
+        elsewhere. The list is empty if another pending operation explains the delay.
         """
         others = (each for each in self._cluster.by_id.values() if not each.is_connection)
         if any(each.found.start_pending or each.found.pending_task in _INTERRUPTING for each in others):
@@ -452,8 +466,10 @@ class _RecoveryForecast:
         return [node.name for node in self._cluster.nodes if is_connecting(node)]
 
     def _unprobed_nodes(self, absent: list[Resource]) -> tuple[str, ...]:
-        """Return the nodes that have not been probed yet, and so may be running all the service's `absent`
-        primitives.
+        """Return the nodes that may be running a service that appears to be down, because they have not been probed
+        yet.
+
+        `absent` lists the service's primitives that are not known to run anywhere.
         """
         nodes = [node for node in self._cluster.nodes if node.online or node.pending]
         for each in absent:

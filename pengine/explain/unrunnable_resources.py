@@ -78,5 +78,8 @@ def _is_not_run(resource: Resource) -> bool:
 
 
 def _is_surplus(resource: Resource) -> bool:
-    """Return whether a resource is part of a clone, which may have more instances than there are usable nodes."""
+    """Return whether a resource may be a spare clone instance, for which being stopped is normal.
+
+    This is true for any resource in a clone, because a clone can have more instances than there are usable nodes.
+    """
     return resource.top() is not resource and resource.top().settings.clone_max > 0

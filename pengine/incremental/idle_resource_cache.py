@@ -68,11 +68,13 @@ class NodeFacts(msgspec.Struct):
 
 
 class SettledComponent:
-    """A cache entry for a component (set of resources linked by constraints) that is already in its desired state.
+    """The cached scheduling result for a set of linked resources (a component) that is already in its desired state.
 
-    `by_load` is true if its placement may depend on the number of resources per node. `strength` classifies how the
-    loss of a node affects it (see `NEEDS_RESCHEDULING`). `leaving` holds the indices of the nodes on which a clone
-    instance must still stop. `succession` holds the promoted instances and the candidates to replace them.
+    `by_load` is true if the placement may depend on the number of resources per node. `strength` says whether the
+    resources must be rescheduled when a node is lost (see `NEEDS_RESCHEDULING`).
+
+    For a clone, `leaving` holds the indices of the nodes whose instance must still be stopped. `succession` holds the
+    promoted instances and the candidates to replace them.
     """
 
     __slots__ = ("by_load", "component", "heirs", "leaving", "left_out", "strength", "succession")
@@ -97,13 +99,13 @@ class SettledComponent:
 
     @property
     def moving(self) -> frozenset[int]:
-        """The indices of the nodes on which an instance must be stopped or promoted."""
+        """The indices of the nodes on which an instance of the cached clone must be stopped or promoted."""
         return self.leaving | self.heirs
 
     def departure(self, order: Sequence[int]) -> PartialClone:
-        """Return the clone instances that must be stopped or promoted.
+        """Return the instances of the cached clone that must be stopped or promoted because nodes became unavailable.
 
-        `order` lists the node indices in the order in which their histories are read.
+        `order` lists the node indices in the order in which the scheduler reads the nodes' operation histories.
         """
         staying = self.left_out[0].taken
         tasks: tuple[str, ...] = ("start", "stop") if len(staying) > len(self.heirs) else ()
@@ -112,10 +114,10 @@ class SettledComponent:
         return PartialClone(self.leaving, staying, order, self.heirs, tasks)
 
     def without(self, gone: list[NodeFacts], *, fencing: bool) -> SettledComponent | None:
-        """Return this cache entry updated for the loss of the nodes in `gone`, or None if its resources need
-        rescheduling.
+        """Return a copy of this cached scheduling result, updated for the loss of the nodes in `gone`.
 
-        `fencing` indicates whether fencing is enabled.
+        Return None if the result is no longer valid and the resources must be rescheduled. `fencing` is whether fencing
+        is enabled.
         """
         if self.by_load or self.strength == NEEDS_RESCHEDULING:
             return None
@@ -144,9 +146,10 @@ class SettledComponent:
         )
 
     def released(self, index: int) -> SettledComponent:
-        """Return a copy of this cache entry in which the clone instance on node `index` no longer needs to be stopped.
+        """Return a copy of this cached scheduling result without the pending stop of the clone instance on node
+        `index`.
 
-        This applies once the instance's operation history on that node is gone.
+        Use this after the instance's operation history has been removed from that node.
         """
         leaving = self.leaving - {index}
         return SettledComponent(self.component, self.left_out, self.by_load, self.strength, self.succession, leaving)
@@ -197,8 +200,8 @@ def _node_loss_class(
 ) -> int:
     """Classify whether a cached set of linked resources must be rescheduled when a node is lost.
 
-    The result is STABLE_PLACEMENT, CLONE_ON_ALL_NODES or NEEDS_RESCHEDULING. `taken` is the placement of the first
-    resource.
+    The result is STABLE_PLACEMENT, CLONE_ON_ALL_NODES or NEEDS_RESCHEDULING. The keys of `taken` are the indices of the
+    nodes on which the first resource in `members` runs.
     """
     if all(_has_stable_placement(resource) for resource in members):
         return STABLE_PLACEMENT
@@ -217,10 +220,11 @@ def _node_loss_class(
 
 
 def _has_independent_instances(cluster: Cluster, clone: Resource) -> bool:
-    """Return whether one instance of a clone can be stopped without scheduling the others.
+    """Return whether the scheduler can plan the stop of one clone instance without processing the other instances.
 
-    Instance numbers are predictable only if there is one instance per node and all histories are read in one pass.
-    Startup probes must be enabled, because scheduling them sorts the instances by number.
+    To do so, it must predict the instance's number. This requires one instance per node, and no remote or guest nodes,
+    so that all operation histories are read in one pass. Startup probes must also be enabled, because the step that
+    schedules them sorts the instances by number.
     """
     return (
         cluster.options.enable_startup_probes
@@ -236,9 +240,10 @@ def node_facts(cluster: Cluster) -> list[NodeFacts]:
 
 
 def newly_unavailable_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts] | None:
-    """Return the cluster nodes that have become unavailable between two snapshots, or None after any other node change.
+    """Compare two snapshots of the nodes, and return the cluster nodes that have become unavailable.
 
-    A node that has just joined also gives None, even if it cannot run resources yet, because it needs probes.
+    Return None if the nodes have changed in any other way. This includes a node that has just joined, because it needs
+    probes even if it cannot run resources yet.
     """
     if [node.name for node in before] != [node.name for node in now]:
         return None
@@ -253,10 +258,10 @@ def newly_unavailable_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> li
 
 
 def _has_stable_placement(resource: Resource) -> bool:
-    """Return whether a resource would keep its node if other nodes became unavailable.
+    """Return whether a resource is certain to stay on its node if other nodes become unavailable.
 
-    That holds if no intermediate score is finite and negative. Such scores matter because assignment checks after each
-    step whether any node remains.
+    This requires that no node score is ever negative but finite while the scores are added up. The scheduler checks
+    after each step whether any eligible node remains, so with such a score the outcome could depend on the other nodes.
     """
     return (
         resource.kind in (PRIMITIVE, GROUP)
@@ -274,7 +279,7 @@ def _has_no_finite_negative_scores(resource: Resource) -> bool:
 def _may_cache(cluster: Cluster, components: Components) -> bool:
     """Return whether the cluster settings allow scheduling results to be cached for each set of linked resources.
 
-    They do unless a setting makes those sets depend on each other or on the time.
+    Caching is not possible if a setting makes placement depend on unrelated resources or on the current time.
     """
     state, options = cluster.state, cluster.options
     return not (
@@ -317,7 +322,7 @@ def _uncacheable_components(cluster: Cluster, components: Components) -> set[str
 
 
 def _recently_failed(cluster: Cluster, timed: set[str]) -> set[str]:
-    """Return the primitives in `timed` that have a recorded failure."""
+    """Return those primitives, among the IDs given in `timed`, that have a fail count or a failed operation."""
     failed: set[str] = set()
     for node in cluster.nodes:
         for attribute in node.attributes:

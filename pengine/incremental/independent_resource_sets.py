@@ -14,9 +14,10 @@ from pengine.document.constraints import ConstraintDefinition
 
 
 class Component:
-    """A set of top-level resources that constraints connect, together with those constraints.
+    """A set of top-level resources that are linked by constraints, together with those constraints.
 
-    `steady` is true if the configuration is independent of time and node attributes, and all its references resolve.
+    `steady` is true if their configuration depends on neither time nor node attributes, and refers only to objects that
+    exist.
     """
 
     __slots__ = ("constraints", "name", "primitives", "resources", "steady")
@@ -31,16 +32,18 @@ class Component:
         self.steady = True
 
     def same_as(self, other: Component) -> bool:
-        """Return whether two components consist of identical definition objects."""
+        """Return whether two sets of linked resources have the same definitions, compared by object identity."""
         return _same(self.resources, other.resources) and _same(self.constraints, other.constraints)
 
 
 class Components:
-    """The partition of a configuration into connected components, with lookup by resource id.
+    """Divides the configured resources into components: sets of resources that are linked by constraints.
 
     `constraints` lists all constraints in order, each with the name of its component. The name is None if the
-    constraint may match any resource or refers to no configured one. If `ambiguous` is true, the partition is unusable,
-    because an id is duplicated or a rule-based constraint may affect any resource.
+    constraint may match any resource, or refers to no configured resource.
+
+    If `ambiguous` is true, the division must not be used. This happens if an ID is duplicated or a rule-based
+    constraint may affect any resource.
     """
 
     __slots__ = ("_owner", "_root", "all", "ambiguous", "constraints", "positions")
@@ -68,7 +71,9 @@ class Components:
             self.constraints.append((constraint, self._add_constraint(constraint, owners)))
 
     def containing(self, name: str) -> Component | None:
-        """Return the component that contains a resource or clone instance, or None."""
+        """Return the component (set of resources linked by constraints) that contains a resource or clone instance, or
+        None.
+        """
         owner = self._owner.get(name) or self._owner.get(base_name(name))
         return self.all[self._find(owner)] if owner is not None else None
 

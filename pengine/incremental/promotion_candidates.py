@@ -12,10 +12,10 @@ _NONE: frozenset[int] = frozenset()
 
 
 class PromotionCandidates:
-    """The promoted instances of a cached clone, and the candidates to succeed them.
+    """The promoted instances of a clone, and the instances to promote if they are lost. Used by the scheduler's cache.
 
-    `promoted` holds the indices of the nodes with a promoted instance. `_next` holds those of the candidates, best
-    first. `is_settled` is true if that order is valid without rescheduling the clone.
+    `promoted` holds the indices of the nodes with a promoted instance. `_next` holds the node indices of the
+    candidates, best first. `is_settled` is true if this ranking can be used without rescheduling the clone.
     """
 
     __slots__ = ("_max", "_next", "is_settled", "promoted")

@@ -21,7 +21,10 @@ _Operations = set[tuple[str, int]]
 
 
 def mark_settled(cluster: Cluster) -> None:
-    """Mark the resources that need no actions. Call this after assignment and after scheduling probes."""
+    """Mark the resources that are already in their desired state, so that the scheduler creates no actions for them.
+
+    Call this after resources have been assigned to nodes and probes have been scheduled.
+    """
     if not may_skip_settled(cluster):
         return
     search = _Search(cluster)
@@ -48,8 +51,8 @@ def mark_settled(cluster: Cluster) -> None:
 def may_skip_settled(cluster: Cluster) -> bool:
     """Return whether the scheduler may skip the resources that are already in their desired state.
 
-    It may unless a cluster-wide condition such as quorum loss applies. The result is the same before and after
-    resources are assigned to nodes.
+    A cluster-wide condition, such as loss of quorum, rules this out. The result is the same before and after resources
+    are assigned to nodes.
     """
     options = cluster.options
     return (
@@ -70,7 +73,9 @@ def _mark(resource: Resource, *, resting: bool) -> None:
 
 
 def _set_default_roles(resource: Resource) -> None:
-    """Set the default next role of skipped primitives: Started if assigned, otherwise Stopped."""
+    """Set the next role of primitives that the scheduler skips: Started if they are assigned to a node, otherwise
+    Stopped.
+    """
     for child in resource.children:
         _set_default_roles(child)
     if resource.work.settled and resource.kind == PRIMITIVE and resource.placement.next_role == UNKNOWN:
@@ -120,7 +125,9 @@ class _Search:
         return not others
 
     def _primitive_runs(self, resource: Resource) -> bool:
-        """Return whether a primitive already has its assigned node, its next role and its configured monitors."""
+        """Return whether a primitive already runs on its assigned node, in the desired role and with its configured
+        monitors.
+        """
         node = resource.placement.assigned
         if node is None or len(resource.found.running_on) != 1 or resource.found.running_on[0] is not node:
             return False
@@ -172,7 +179,8 @@ def _is_special(resource: Resource) -> bool:
 def _expected_operations(resource: Resource, role: int) -> _Operations | None:
     """Return the recurring operations that a primitive should have in a role.
 
-    Return None if an operation is for the Stopped role or depends on a rule.
+    Return None if the primitive needs full scheduling, because one of its operations is for the Stopped role or depends
+    on a rule.
     """
     expected: _Operations = set()
     for operation in resource.definition.operations:
@@ -189,10 +197,11 @@ def _expected_operations(resource: Resource, role: int) -> _Operations | None:
 
 
 def _tasks_of(resting: list[Resource]) -> tuple[str, ...]:
-    """Return the tasks, such as start and stop, for which a full scheduler run would give these instances optional
-    actions.
+    """Return the names of the optional actions, such as `start` and `stop`, that were omitted for skipped clone
+    instances.
 
-    `resting` lists the clone instances that this run skips because they need no actions.
+    `resting` lists the instances that the scheduler skips because they are already in their desired state. A full run
+    would create these actions for them without executing them.
     """
     if not resting:
         return ()
@@ -237,7 +246,10 @@ def _leaves(instance: Resource) -> bool:
 
 
 def _constraint_graph(cluster: Cluster) -> dict[str, list[str]]:
-    """Return the adjacency lists of the constraint graph, whose vertices are top-level resources and global actions."""
+    """Return a map from each top-level resource to the resources that colocations or orderings link it to.
+
+    Actions that belong to no resource appear in the map too, under their action key.
+    """
     ties: dict[str, list[str]] = {}
     for colocation in cluster.colocations:
         _connect(ties, colocation.dependent.outermost().id, colocation.primary.outermost().id)
@@ -255,9 +267,10 @@ def _connect(ties: dict[str, list[str]], left: str, right: str) -> None:
 
 
 def _unsettle_connected(cluster: Cluster, ties: dict[str, list[str]], surplus: set[str]) -> None:
-    """Mark for full scheduling every resource that constraints connect to a resource that needs actions.
+    """Stop the scheduler from skipping any resource that is linked by constraints to a resource that needs actions.
 
-    A clone with an unused instance has the same effect, because an instance that cannot start may block other starts.
+    Resources linked to a clone with an unused instance are not skipped either, because an instance that cannot start
+    may block their starts.
     """
     outermost = {resource.id: resource for resource in cluster.resources}
     awake = [resource.id for resource in cluster.resources if not resource.work.settled]

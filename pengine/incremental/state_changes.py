@@ -37,9 +37,10 @@ def same_global_inputs(last: ClusterState, state: ClusterState) -> bool:
 
 
 def changed_resources(old: NodeStatus, new: NodeStatus) -> list[str] | None:
-    """Return the resources whose history or attributes on a node have changed, or None if this cannot be determined.
+    """Compare two status records of a node, and return the resources whose history or related node attributes changed.
 
-    The state of the node itself is compared later, after the run has evaluated it.
+    Return None if the affected resources cannot be determined. Changes to the node's own state, such as going offline,
+    are detected later in the scheduler run.
     """
     if old.id != new.id or old.name != new.name:
         return None

@@ -21,9 +21,9 @@ def capacity_only_decreases(cluster: Cluster) -> bool:
 def capacity_placeholders(
     cluster: Cluster, members: list[Resource], places: list[AssignmentKey]
 ) -> list[SkippedResource] | None:
-    """Return placeholders that reserve node capacity for top-level resources while incremental scheduling skips them.
+    """Return placeholders for the utilization of top-level resources that an incremental scheduler run skips.
 
-    Return None if the resources cannot be skipped.
+    The placeholders keep the node capacity of these resources reserved. Return None if the resources cannot be skipped.
     """
     primaries = _primaries(members)
     if primaries is None or any(one.id in cluster.asked_for_load or one.id in cluster.short_of_room for one in members):
@@ -49,7 +49,11 @@ def capacity_placeholders(
 
 
 def _primaries(members: list[Resource]) -> dict[str, str] | None:
-    """Return each resource's colocation primary, or None if the order of assignment could affect the placement."""
+    """Map each resource in `members` to the resource that it is colocated with (its `with-rsc`).
+
+    Return None if the placement could depend on the order in which the resources are assigned, as with a colocation
+    loop.
+    """
     primaries: dict[str, str] = {}
     for member in members:
         for resource in _self_and_descendants(member):

@@ -27,7 +27,7 @@ _BUNDLE_CONNECTION = 10_000
 
 
 class ClusterAssigner(Assigner):
-    """Assigns a resource by dispatching on its kind: primitive, group, clone or bundle."""
+    """Assigns resources to nodes, using the appropriate algorithm for a primitive, group, clone or bundle."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -46,7 +46,10 @@ class ClusterAssigner(Assigner):
 
 
 def assign_resources(cluster: Cluster) -> None:
-    """Assign all resources. Remote connections come first, so that their nodes become available to the rest."""
+    """Assign all resources to nodes.
+
+    Remote node connections are assigned first, so that other resources can then be placed on the remote nodes.
+    """
     assigner = ClusterAssigner(cluster)
     find_usable_nodes(cluster)
     find_guests(cluster)
@@ -70,7 +73,8 @@ def _assign_incrementally(
 ) -> None:
     """Assign resources to nodes in an incremental scheduler run, and record the placements in `Cluster.taken`.
 
-    Each skipped resource is added to its nodes' load at the point where a full run would have assigned it.
+    Resources that the run skips still count towards the load of their nodes. They are counted in the same order as in a
+    full run, so that the placement is the same.
     """
     nodes = cluster.nodes_by_index
     places = [
@@ -146,7 +150,9 @@ def _primitive_internal(cluster: Cluster, resource: Resource) -> None:
 
 
 def _prefers_remote_host(cluster: Cluster, container: Resource) -> bool:
-    """Return whether a container has a positive score on a remote node, or left its data on one."""
+    """Return whether a bundle's container has a positive score on a remote node, or last ran on one and left data
+    there.
+    """
     previous, scores = last_host(cluster, container), container.placement.allowed.scores
     remotes = (node for node in cluster.nodes if node.kind == "remote")
     return cluster.state.as_run and any(node is previous or scores[node.index] > 0 for node in remotes)
@@ -185,7 +191,10 @@ def _ban_remote_nodes(cluster: Cluster, resource: Resource, source: str) -> None
 def assign_group(
     cluster: Cluster, assigner: Assigner, group: Resource, prefer: Node | None, stop_if_fail: bool
 ) -> Node | None:
-    """Assign a group's members in order. Return the first assigned node, or None if the group is not collocated."""
+    """Assign a group's members to nodes, in order.
+
+    Return the node of the first member that was assigned, or None if the group has `collocated=false`.
+    """
     if not group.placement.unassigned:
         return group.placement.assigned
     if group.placement.assigning:
@@ -238,9 +247,10 @@ def assign_clone(
 
 
 def _assign_departing(clone: Resource, departure: PartialClone) -> None:
-    """Assign the instances of a clone that an incremental run must promote or stop.
+    """Assign the clone instances that are affected when nodes become unavailable, in an incremental scheduler run.
 
-    Instances that replace a lost promoted instance are promoted on their current node. The others are stopped.
+    An instance that takes over from a lost promoted instance is promoted on its current node. The other affected
+    instances are stopped.
     """
     if clone.settings.promotable:
         make_unpromoted(clone)
@@ -261,10 +271,10 @@ def _assign_departing(clone: Resource, departure: PartialClone) -> None:
 
 
 def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> None:
-    """Assign a bundle's containers, then their addresses and connections, and then the bundled primitive.
+    """Assign a bundle to nodes: first the containers, then their IP addresses and connections, and then the primitive.
 
-    Resources that are already assigned keep their nodes. A colocation of the containers can call this function
-    recursively, after which the bundle counts as assigned.
+    Resources that are already assigned keep their nodes. Applying a colocation of the containers can re-enter this
+    function. The bundle is marked as assigned as soon as that nested call returns.
     """
     bundle.placement.assigning = True
     snapshot_scores_recursively(cluster, bundle, "bundle")

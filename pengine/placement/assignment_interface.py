@@ -13,9 +13,9 @@ class Assigner:
     """Chooses nodes for resources."""
 
     def assign(self, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> Node | None:
-        """Assign a resource after the resources that it depends on, and return its node.
+        """Choose a node for a resource and return it. The resources that it depends on are assigned first.
 
-        `prefer` is chosen if it has the best score. If no node is found and `stop_if_fail` is true, the resource will
-        be stopped. Otherwise it may still be assigned later.
+        The node `prefer` is chosen if no other node has a higher score. If no node is suitable, `stop_if_fail` decides
+        whether the resource is stopped or left for a later attempt.
         """
         raise NotImplementedError

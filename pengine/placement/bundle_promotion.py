@@ -41,10 +41,11 @@ def is_relocated(cluster: Cluster, replica: BundleReplica) -> bool:
 
 
 def postpone_relocated_replicas(cluster: Cluster, bundle: Resource) -> None:
-    """Keep the bundle replicas that move to a new host stopped until the other replicas have had a chance to be
-    promoted.
+    """Delay the start of bundle replicas that move to a new host, so that a replica that kept its data is promoted
+    first.
 
-    The controller reruns the scheduler after every start or promotion in a container.
+    A later transition starts the delayed replicas. The controller reruns the scheduler after every start or promotion
+    in a container.
     """
     if not bundle.replicas or promotable_replica(cluster, bundle.replicas[0].container) is None:
         return

@@ -131,7 +131,9 @@ def compare_instances(cluster: Cluster, left: Resource, right: Resource, wanted:
 
 
 def _usable_current(instance: Resource) -> tuple[Node | None, bool]:
-    """Return an instance's current node and True, or (None, False) if its score there is negative."""
+    """Return (current node, True) if a clone instance may stay where it is, or (None, False) if its score there is
+    negative.
+    """
     node = current_node(instance)
     if node is None:
         return None, True

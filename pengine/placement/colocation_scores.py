@@ -57,7 +57,9 @@ def any_available(cluster: Cluster, scores: list[int]) -> bool:
 
 
 def add_dependent_preferences(cluster: Cluster, primary: Resource, colocation: Colocation) -> None:
-    """Add a dependent's node preferences to the scores of its colocation primary."""
+    """Add the node preferences of a colocation's dependent resource (`rsc`) to the scores of its primary
+    (`with-rsc`).
+    """
     if not colocation.has_influence():
         return
     scores = primary.placement.allowed.scores
@@ -87,10 +89,11 @@ def add_matching_scores(
     nonnegative: bool,
     along_primaries: bool = False,
 ) -> list[int]:
-    """Return `target`'s scores combined with the preferences of `source` and of its own dependents.
+    """Return the node scores of `target`, adjusted by the node preferences of the colocated resource `source`.
 
-    With `active`, the source is ignored if it would leave no usable node. With `nonnegative`, no positive score becomes
-    negative. The list `scores` is never modified, and is returned as it is if the source is ignored.
+    The preferences of resources that are in turn colocated with `source` are included. If `active` is true and the
+    adjustment would leave `target` no usable node, the original list `scores` is returned. If `nonnegative` is true, no
+    positive score becomes negative. `scores` itself is never modified.
     """
     if source.placement.guard:
         return scores
@@ -187,7 +190,10 @@ def _add_one_source(
 
 
 def _weighted_preference(wish: int, factor: float) -> int:
-    """Return a preference multiplied by its weight and rounded. A non-zero weight contributes at least one point."""
+    """Return a node score multiplied by a colocation's weight `factor`, rounded to an integer.
+
+    A result that would round to 0 becomes 1 if `factor` is positive, or -1 if it is negative.
+    """
     weighted = to_float32(factor * to_float32(wish))
     delta = int(weighted - 0.5) if weighted < 0 else int(weighted + 0.5)
     if delta == 0:
@@ -196,7 +202,11 @@ def _weighted_preference(wish: int, factor: float) -> int:
 
 
 def _source_preferences(cluster: Cluster, source: Resource, target: Resource, colocation: Colocation) -> list[int]:
-    """Return, for each node, the source's best score among available nodes with the same colocation attribute."""
+    """Return how strongly the colocated resource `source` prefers each node.
+
+    Nodes with the same value of the colocation's `node-attribute` are equivalent. Each gets the best score that
+    `source` has on any available node with that value.
+    """
     scores = source.placement.allowed.scores
     parent = source.parent
     if (
@@ -232,11 +242,11 @@ def _with_group_locations(member: Resource, group: Resource) -> list[int]:
 
 
 def _ignores_double_negative(colocation: Colocation, wish: int) -> bool:
-    """Return whether to ignore the dependent's negative score for a node when an anti-colocation is applied to the
-    primary.
+    """Return whether an anti-colocation should ignore the dependent resource's negative score for a node.
 
-    Multiplied by the negative colocation score, it would attract the primary to that node. That attraction is wanted
-    only if the dependent has a single usable node, has influence, and outweighs the primary's stickiness.
+    Multiplying the two negative scores gives a positive one, which would draw the primary (`with-rsc`) to the node that
+    the dependent avoids. That is useful only if the dependent has a single usable node, the colocation has `influence`,
+    and the score outweighs the primary's stickiness.
     """
     if colocation.primary.settings.stickiness >= -wish or not colocation.has_influence():
         return True
@@ -266,7 +276,9 @@ def apply_colocation(cluster: Cluster, dependent: Resource, primary: Resource, c
 
 
 def _apply_to_group(cluster: Cluster, group: Resource, primary: Resource, colocation: Colocation) -> int:
-    """Apply a colocation to a cloned group through its first member, or through all members if not collocated."""
+    """Apply a colocation to the first member of a cloned group, or to all members if the group has
+    `collocated=false`.
+    """
     if group.settings.collocated:
         members = group.children[:1]
     elif colocation.score >= INFINITY:
@@ -284,7 +296,9 @@ NOTHING, PLACE, ROLE = 0, 1, 2
 
 
 def colocation_effect(dependent: Resource, primary: Resource, colocation: Colocation, preview: bool = False) -> int:
-    """Return whether a colocation currently affects the dependent's node (PLACE), its role (ROLE) or NOTHING."""
+    """Return what a colocation currently affects: the dependent resource's node (PLACE), its role (ROLE), or
+    NOTHING.
+    """
     if not preview and primary.placement.unassigned:
         return NOTHING
     mine, theirs = dependent.role_object(), primary.role_object()
@@ -460,7 +474,10 @@ def _restrict_to(cluster: Cluster, dependent: Resource, allowed: set[int], coloc
 
 
 def _follow_role(cluster: Cluster, dependent: Resource, clone: Resource, colocation: Colocation) -> None:
-    """Update a dependent's scores from the nodes on which the clone has the role that the colocation requires."""
+    """Adjust the node scores of a resource that is colocated with a clone role, such as Promoted.
+
+    The scores are based on the nodes on which the clone has that role.
+    """
     work = dependent.placement.allowed.scores[:]
     holders: dict[int, int] = {}
     for instance in clone.children:

@@ -144,9 +144,9 @@ def _key(resource: Resource) -> _Key:
 
 
 def _insert(target: list[Colocation], colocation: Colocation, *, primary_side: bool) -> None:
-    """Insert a colocation into a resource's list of colocations, which is sorted by the resource on the other side.
+    """Insert a colocation into a resource's sorted list of colocations, before any entries that compare equal.
 
-    The new entry goes before any equal ones.
+    The list is sorted by the other resource that each colocation names.
     """
     key = _key(colocation.primary if primary_side else colocation.dependent)
     for position, other in enumerate(target):
@@ -200,7 +200,10 @@ def _collect_with_this(resource: Resource, origin: Resource, found: list[Colocat
 
 
 def _applies_to_child(bundle: Resource, origin: Resource) -> bool:
-    """Return whether a bundle's colocations apply to a child. They affect container placement and promotion."""
+    """Return whether a bundle's colocations apply to `origin`, one of the bundle's parts.
+
+    They apply to the placement of the containers, and to the promotion of the bundled primitive.
+    """
     if origin is bundle or any(replica.container is origin for replica in bundle.replicas):
         return True
     clone = bundle.bundled

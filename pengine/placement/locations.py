@@ -154,8 +154,8 @@ def _rule_score(cluster: Cluster, location: Location, rule: Rule, node: Node, at
 def replica_score(cluster: Cluster, location: Location, node: Node, host: Node) -> int:
     """Return a location constraint's score for the bundle node `node` when its container runs on `host`.
 
-    The constraint may name either node, and a rule can test the attributes of both. `#uname` is the host's name unless
-    the rule mentions a replica.
+    The constraint may name either the bundle node or the host, and a rule can test the attributes of both. In a rule,
+    `#uname` is the host's name, unless the rule contains the name of one of the bundle's nodes.
     """
     rule = location.rule
     if rule is None:
@@ -200,7 +200,10 @@ def apply_location(cluster: Cluster, resource: Resource, location: Location) -> 
 
 
 def _apply_to_replicas(cluster: Cluster, bundle: Resource, location: Location) -> None:
-    """Apply a bundle's location to its containers and addresses, and to its primitive for the Promoted role."""
+    """Apply a bundle's location constraint to its containers and IP addresses.
+
+    A constraint for the Promoted role is also applied to the bundled primitive.
+    """
     for replica in bundle.replicas:
         apply_location(cluster, replica.container, location)
         if replica.ip is not None:
@@ -211,7 +214,11 @@ def _apply_to_replicas(cluster: Cluster, bundle: Resource, location: Location) -
 
 
 def _apply_to_members(cluster: Cluster, group: Resource, location: Location) -> None:
-    """Apply a location to a group's members. If it is collocated, members after the first get a score of 0."""
+    """Apply a location constraint to a group's members.
+
+    Only the first member gets the constraint's score, and the others get 0. If the group has `collocated=false`, every
+    member gets the score.
+    """
     inner = location
     for position, member in enumerate(group.children):
         apply_location(cluster, member, inner)
@@ -259,9 +266,10 @@ def apply_node_criteria(cluster: Cluster) -> None:
 
 
 def _freeze_remote_nodes(cluster: Cluster) -> None:
-    """Keep active resources from moving to a remote node while this partition is frozen for lack of quorum.
+    """Prevent active resources from moving to a remote node while `no-quorum-policy=freeze` is in effect.
 
-    The partition with quorum fences only this partition's cluster nodes, not remote nodes.
+    The partition with quorum will fence this partition's cluster nodes, but not remote nodes. A resource that moved to
+    a remote node would therefore keep running.
     """
     for node in cluster.nodes:
         for resource in cluster.resources if node.is_remote_kind and not node.is_guest else ():

@@ -13,7 +13,10 @@ from pengine.working_set.node_attribute_values import NodeValues
 
 
 def attribute_for(cluster: Cluster, node: Node, attribute: str, resource: Resource) -> str | None:
-    """Return a node attribute in lower case for a resource's colocations. A guest node may use its host's value."""
+    """Return the lower-case value of the node attribute that a resource's colocation compares.
+
+    For a guest node, the value may be taken from its host.
+    """
     connection = node.connection
     launcher = connection.launcher if connection is not None else None
     if launcher is not None and connection is not None:
@@ -56,7 +59,7 @@ def attribute_values(cluster: Cluster, attribute: str, resource: Resource) -> No
 
 
 def find_usable_nodes(cluster: Cluster) -> None:
-    """Cache each node's availability in `Cluster.usable`, which assignment reads millions of times."""
+    """Record in `Cluster.usable` whether each node can run resources. The scheduler looks this up millions of times."""
     cluster.usable = [node.available() for node in cluster.nodes_by_index]
 
 
@@ -218,9 +221,10 @@ def sort_nodes(
 
 
 def best_nodes(cluster: Cluster, scores: list[int], active: Node | None) -> list[Node]:
-    """Return the nodes with the highest score, best first. Valid only during assignment.
+    """Return the nodes that share the highest score, in order of preference. An unavailable node counts as banned.
 
-    An unavailable node counts as banned. If the balanced strategy must break a tie, all allowed nodes are returned.
+    If there is a tie and `placement-strategy` is `balanced`, all allowed nodes are returned, sorted. Call this only
+    while resources are being assigned to nodes.
     """
     strategy = cluster.options.placement_strategy
     usable = cluster.usable

@@ -29,7 +29,7 @@ from pengine.working_set.simulation_output import CapacityUse, record_output
 def assign_primitive(
     cluster: Cluster, assigner: Assigner, resource: Resource, prefer: Node | None, stop_if_fail: bool
 ) -> Node | None:
-    """Assign a primitive to a node, after its parent and its colocation primaries."""
+    """Assign a primitive to a node. Its parent, and the resources that it is colocated with, are assigned first."""
     parent = resource.parent
     if parent is not None and not parent.placement.assigning:
         assigner.assign(parent, prefer, stop_if_fail)
@@ -156,7 +156,9 @@ def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_
 
 
 def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
-    """Return the index and resource count of each node that ties for the best score, or () if there is no tie."""
+    """Return (node index, number of resources on the node) for each node with the best score, or () if there
+    is no tie.
+    """
     if len(ranked) < 2 or scores[ranked[1].index] != scores[ranked[0].index]:
         return ()
     best_score = scores[ranked[0].index]

@@ -68,7 +68,10 @@ def promotion_score(cluster: Cluster, instance: Resource, node: Node) -> tuple[i
 
 
 def _nodes_concerned(cluster: Cluster, instance: Resource) -> list[Node]:
-    """Return the nodes on which an instance may have a promotion score. In a running cluster there are few."""
+    """Return the nodes on which a clone instance may have a promotion score.
+
+    These are usually few of the cluster's nodes.
+    """
     if instance.children or instance.settings.unique or not (instance.found.running_on or instance.found.known_on):
         return cluster.nodes
     places = _places(instance)
@@ -239,10 +242,11 @@ def _order_instances(cluster: Cluster, clone: Resource) -> None:
 
 
 def _replica_rank(cluster: Cluster, instance: Resource) -> tuple[bool, bool]:
-    """Return a sort key for choosing which bundle replica to promote. It takes precedence over promotion priorities.
+    """Return a sort key for choosing which bundle replica to promote. This key is compared before the promotion
+    priority.
 
-    Replicas that move to a new host come last. A replica whose host has an INFINITY preference, as `crm resource move`
-    creates, comes first.
+    Replicas that move to a new host come last. A replica comes first if a constraint prefers its host with a score of
+    INFINITY, as after `crm resource move`.
     """
     replica = promotable_replica(cluster, instance)
     if replica is None or (host := replica.container.placement.assigned) is None:

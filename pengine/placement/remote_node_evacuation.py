@@ -11,10 +11,10 @@ from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 
 def evacuating_member(cluster: Cluster, connection: Resource) -> Node | None:
-    """Return a cluster node to run a remote node's connection temporarily, so that the remote node can be evacuated.
+    """Choose a cluster node to connect to a remote node temporarily, so that the resources there can be stopped.
 
-    This applies to a connection that could not be assigned normally. Return None if no node is suitable. Bans, fail
-    counts and `target-role` still apply, because they make the scores negative.
+    This is used when normal placement finds no node for the connection resource. Bans, fail counts and `target-role`
+    are still respected. Return None if no node is suitable.
     """
     remote = cluster.node_by_id.get(connection.id.lower())
     if not (cluster.state.as_run and cluster.options.fencing_enabled) or remote is None or remote.kind != "remote":

@@ -12,9 +12,9 @@ from pengine.working_set.cluster_model import Cluster, Resource
 
 
 def choose_surplus_instances(cluster: Cluster) -> None:
-    """If a clone has more instances than clone-max, mark the least important ones as removed.
+    """If a clone has more instances than `clone-max`, mark the least important ones as orphans.
 
-    This applies only in a live Pacekeeper cluster (`ClusterState.as_run`).
+    This is done only when scheduling for a live Pacekeeper cluster, not when reproducing Pacemaker's results.
     """
     for clone in cluster.resources if cluster.state.as_run else ():
         if clone.kind != CLONE or not clone.anonymous():
@@ -29,7 +29,11 @@ def choose_surplus_instances(cluster: Cluster) -> None:
 
 
 def _importance(instance: Resource) -> tuple[bool, ...]:
-    """Rank an instance by whether it can stay, is promoted, and has a dependent resource on its node."""
+    """Return a sort key for choosing which clone instances to keep when there are more than `clone-max`.
+
+    The criteria are whether the instance can stay on its node, whether it is promoted, and whether a resource on that
+    node depends on it.
+    """
     node, parts = instance.found.running_on[0], (instance, *instance.children)
     can_stay = node.available() and instance.placement.allowed.scores[node.index] >= 0
     dependents = (each.dependent for each in with_this_colocations(instance.top()) if each.score > 0)

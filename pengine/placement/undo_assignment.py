@@ -35,9 +35,10 @@ def assign_nowhere(resource: Resource) -> None:
 
 
 def postpone(primitive: Resource) -> None:
-    """Keep an assigned primitive stopped in this transition.
+    """Delay the start of a primitive that has been assigned to a node until a later transition.
 
-    It still counts towards its node's load and utilization, so that other resources do not move there and back.
+    The primitive still counts towards the node's load and utilization. Otherwise, other resources could move to that
+    node and then have to move back.
     """
     primitive.placement.postponed_to = primitive.placement.assigned
     primitive.placement.assigned = None

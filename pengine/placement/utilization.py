@@ -28,9 +28,10 @@ def has_capacity(node: Node, needs: dict[str, int]) -> bool:
 
 
 def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
-    """Ban a primitive from the nodes that lack capacity.
+    """Ban a primitive from the nodes that have too little free capacity.
 
-    If no node can also hold its colocated resources, return the node with the most free capacity.
+    If no node has room for both the primitive and the resources colocated with it, return the node with the most free
+    capacity as a fallback. Otherwise return None.
     """
     scores = resource.placement.allowed.scores
     usable = [node for node in cluster.nodes if scores[node.index] >= 0 and node.available()]
@@ -52,7 +53,7 @@ def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
 
 
 def _colocated(resource: Resource) -> list[Resource]:
-    """Return a resource and all resources that must run on the same node, most recently found first."""
+    """Return a resource and all resources that must run on the same node, in the reverse order of the search."""
     found: list[Resource] = []
     _find_colocated(resource, resource, found)
     return found

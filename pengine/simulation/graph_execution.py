@@ -80,7 +80,9 @@ def fail_count_after(count: str | None, *, fatal: bool) -> str:
 
 
 def counts_as_failure(rc: int, interval_ms: int) -> bool:
-    """Return whether an injected exit code is a failure. "Not running" is one only for a recurring operation."""
+    """Return whether a simulated exit code counts as a failure. "Not running" is a failure only for a recurring
+    operation.
+    """
     return rc != 0 and (rc != NOT_RUNNING or interval_ms > 0)
 
 
@@ -96,7 +98,9 @@ class _Histories:
             self._places.setdefault(history.id, []).append(place)
 
     def index_of(self, name: str) -> int | None:
-        """Return the index of the history with this name, or None unless there is exactly one."""
+        """Return the index of the named resource's operation history, or None if there is no such history or more than
+        one.
+        """
         places = self._places.get(name, [])
         return places[0] if len(places) == 1 else None
 
@@ -143,9 +147,10 @@ class _Simulator:
         return Simulation(self._events, self._changes, self._state(), not waiting or bool(self._failed))
 
     def _is_skipped(self, synapse: Synapse) -> bool:
-        """Return whether a synapse is skipped because of a failure.
+        """Return whether the simulation skips an action because an earlier action of the transition has failed.
 
-        Synapses with the highest priority still run, as do pseudo-actions that do not depend on the failed action.
+        After a failure, only two kinds of action still run: those with priority INFINITY, and pseudo-actions that do
+        not depend on the failed action.
         """
         if not self._failed or synapse.priority >= INFINITY:
             return False
@@ -283,7 +288,10 @@ class _Simulator:
     def _entries(
         self, action: Action, attributes: dict[str, str], interval: int, rc: int | None, history: ResourceHistory
     ) -> tuple[HistoryEntry, ...]:
-        """Return the history entries for an operation's result. A failure may produce two."""
+        """Return the operation history entries that record a simulated result.
+
+        A failure may be recorded in two entries.
+        """
         target_rc = leading_integer(attributes.get("CRM_meta_op_target_rc")) or 0
         task = "start" if action.task == "reload-agent" else action.task
         assert action.resource is not None
@@ -327,10 +335,11 @@ def result_entries(
     migrate_target: str | None = None,
     notify_id: str | None = None,
 ) -> tuple[HistoryEntry, ...]:
-    """Return the history entries for a result: two for a failed non-recurring operation, otherwise one.
+    """Return the operation history entries that record a simulated result, without modifying `history`.
 
-    `resource` is the name to use in their keys. `now` is in seconds since the epoch, and `reason` is the exit reason
-    for a failure. `history` is not modified.
+    A failed non-recurring operation produces two entries, and any other result produces one. `resource` is the resource
+    name to use in the operation keys. `now` is in seconds since the epoch, and `reason` is the exit reason for a
+    failure.
     """
     key = operation_key(resource, task, interval_ms)
     if task in _KEPT_BY_KEY:
@@ -418,7 +427,8 @@ def _value_of(block: NameValueBlock, name: str) -> str | None:
 def _with_value(block: NameValueBlock, set_id: str, name: str, value: str) -> NameValueBlock:
     """Return a copy of the attribute sets in `block` with `name` set to `value`.
 
-    A new name is added to the set that comes first in the CIB, which is the last one in `block`.
+    If no set has the attribute yet, it is added to the set that comes first in the CIB. Because `block` is sorted by
+    precedence, that set is last in `block`.
     """
     position = next(
         (place for place, item in enumerate(block.sets) if any(known == name for known, _ in item.pairs)),

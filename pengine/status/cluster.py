@@ -27,8 +27,9 @@ def read_cluster(
 ) -> Cluster:
     """Build the scheduler's model of the cluster's current state, without scheduling anything.
 
-    For an incremental run, `departures` selects the only instances to build for some clones, by clone id. `confirmed`
-    lists the primitives that are already known to run with their current parameters.
+    Two arguments speed up an incremental run. `departures` maps a clone ID to the instances that need actions, and the
+    clone's other instances are left out. `confirmed` lists the primitives that are already known to run with their
+    current parameters.
     """
     cluster = Cluster(state, now)
     if departures is not None:

@@ -25,7 +25,9 @@ MATCH, UNKNOWN_DIGEST, MISMATCH, NEEDS_RESTART = 0, 1, 2, 3
 def current_parameters(
     cluster: Cluster, resource: Resource, task: str, interval_ms: int, node: Node
 ) -> tuple[dict[str, str], bool]:
-    """Return an operation's current parameters, and whether any are defined on the operation itself."""
+    """Return the configured parameters for an operation, and whether any of them come from the `op` rather than the
+    resource.
+    """
     values = dict(parameters_on(cluster, resource, node))
     resolve_host_address(resource, values)
     operation = find_operation(resource, task, interval_ms, True)
@@ -40,7 +42,7 @@ def current_parameters(
 
 
 def has_floating_address(cluster: Cluster, resource: Resource) -> bool:
-    """Return whether a resource is a bundle connection that uses its container's host as its address."""
+    """Return whether a resource is a bundle's remote connection whose address is whichever node hosts the container."""
     return (
         resource.is_connection
         and resource.launcher is not None
@@ -99,7 +101,10 @@ def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history
 def _digests(
     cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node, *, with_restart: bool
 ) -> OperationDigests:
-    """Return an operation's current digests, cached across nodes and instances if the parameters are the same."""
+    """Return the digests of an operation's configured parameters.
+
+    The result is cached and shared between nodes and clone instances that have the same parameters.
+    """
     if resource.launcher is not None:
         return _calculate(cluster, resource, entry, node, with_restart=with_restart)
     covered = entry.force_restart if with_restart else None
@@ -134,7 +139,10 @@ def _calculate(
 
 
 def only_secrets_changed(cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node) -> bool:
-    """Return whether a sanitised CIB differs from a recorded operation only in its masked secret parameters."""
+    """Return whether the configured parameters differ from those of a recorded operation only in secret values.
+
+    This is expected in a sanitised CIB, whose secrets have been masked.
+    """
     if entry.secure_digest is None or not cluster.sanitized:
         return False
     values, _ = current_parameters(cluster, resource, entry.task, entry.interval_ms, node)

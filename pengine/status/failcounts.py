@@ -52,11 +52,13 @@ def failcount(
     with_launched: bool = False,
     entry: HistoryEntry | None = None,
 ) -> FailCount:
-    """Return a primitive's fail count on a node. With `effective`, expired failures are excluded.
+    """Return a primitive's fail count on a node.
 
-    `with_launched` includes the failures of resources inside the primitive, which count towards its migration
-    threshold. A failure with on-fail=block disables expiry. If `entry` is given, only that history entry is checked for
-    such a failure.
+    If `effective` is true, expired failures are excluded. Failures do not expire if an operation with `on-fail=block`
+    has failed. To check for that, only the history entry `entry` is examined if it is given.
+
+    If `with_launched` is true, the failures of resources that run inside the primitive, such as a container, are
+    included. They count towards its migration threshold.
     """
     total = raw_failcount(resource, node)
     if (

@@ -161,11 +161,13 @@ def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, e
 
 
 def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries: Entries) -> None:
-    """Record that a resource may have migrated to a node, if the node's history ends with a migration announcement.
+    """Record that a resource may have migrated live to a node, although the node's history shows it as stopped.
 
-    An announcement is the probe that runs on the target just before a live migration. A stop or probe that the node
-    then ran on its own initiative repeats the announcement's node names. It does not prove that the resource is absent,
-    because the resource may have arrived afterwards.
+    Just before a live migration, the target runs a probe that records the source and target nodes. This function acts
+    if that probe is the latest entry in the node's history.
+
+    A later stop or probe that the node ran without a request from the DC records the same two nodes, and is treated in
+    the same way. The resource may still have arrived after it.
     """
     if not any(each.migrate_source for each in entries):
         return
@@ -191,7 +193,9 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
 
 
 def may_be_sending(cluster: Cluster, source: str) -> bool:
-    """Return whether a node is lost and cannot be fenced now, so that its live migrations may still be running."""
+    """Return whether the node `source` may still be migrating resources away, because it is lost and cannot be fenced
+    yet.
+    """
     node = cluster.node_by_name.get(source)
     if node is not None and node.is_remote_kind and cluster.state.as_run:
         # `online` is no evidence here: placement sets it as soon as the connection is planned.
@@ -204,20 +208,23 @@ def may_be_sending(cluster: Cluster, source: str) -> bool:
 
 
 def can_resolve_remote_nodes(cluster: Cluster) -> bool:
-    """Return whether the cluster may reconnect or fence an unreachable remote node, so that actions can wait for it."""
+    """Return whether this partition is allowed to reconnect or fence an unreachable remote node.
+
+    This requires quorum or `no-quorum-policy=ignore`. Otherwise, actions that wait for the remote node could never run.
+    """
     return cluster.quorate or cluster.quorum_policy == "ignore"
 
 
 def is_lost(cluster: Cluster, node: Node) -> bool:
-    """Return whether a node is unclean, except for a remote node that a new connection would make clean again."""
+    """Return whether a node is unclean. A remote node that only needs to be reconnected does not count."""
     return node.unclean and not (cluster.state.as_run and node.kind == "remote" and not node.seen)
 
 
 def _is_up(cluster: Cluster, node: Node) -> bool:
     """Return whether a live migration's source or target node is up.
 
-    For a remote or guest node, the membership recorded in the status section is used instead of `online`. That flag is
-    false until the node's history has been read, and also while its connection is being restored.
+    For a remote or guest node, this uses the membership recorded in the status section. The node's `online` flag is
+    unsuitable, because it is false until the node's history has been read, and while the node is being reconnected.
     """
     return node.online or (cluster.state.as_run and node.is_remote_kind and node.may_run_something)
 
@@ -231,10 +238,10 @@ def may_host_migratable(node: Node, resource: Resource) -> bool:
 
 
 def resolve_possible_arrivals(cluster: Cluster) -> None:
-    """Handle nodes that report a resource as stopped although it may have migrated to them since.
+    """Schedule a probe or stop wherever a resource may have arrived by live migration after it was reported as stopped.
 
-    If the resource runs elsewhere, it probably did not arrive, so the node is only probed, which causes no downtime.
-    Otherwise the resource is stopped on that node before it starts anywhere.
+    If the resource is running on another node, it probably did not arrive. The possible target is then only probed,
+    which causes no downtime. Otherwise the resource is stopped on the possible target before it starts anywhere.
     """
     for resource, node in cluster.outdated_probes:
         _mark_unprobed(resource, node)
@@ -269,9 +276,10 @@ def resolve_possible_arrivals(cluster: Cluster) -> None:
 
 
 def _is_remote_connection(cluster: Cluster, resource: Resource) -> bool:
-    """Return whether a resource is a remote connection, which is simply re-established after an aborted migration.
+    """Return whether a resource is the connection to a remote node.
 
-    Marking it as failed would wrongly indicate that the remote node is unreachable.
+    After an aborted migration, a connection is re-established rather than marked as failed. A failure would wrongly
+    indicate that the remote node is unreachable.
     """
     return cluster.state.as_run and resource.is_connection and resource.launcher is None
 
@@ -279,8 +287,8 @@ def _is_remote_connection(cluster: Cluster, resource: Resource) -> bool:
 def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target: Node) -> bool:
     """Return whether to postpone probing a live migration's target until the lost source node is fenced or returns.
 
-    The target's history ends with an operation that ran while the resource could still arrive. A new probe would
-    overwrite that entry, which is the only trigger for checking the target again.
+    Until then, the resource can still arrive, so a probe would prove nothing. The probe would also overwrite the
+    history entry that makes the scheduler check the target later.
     """
     there = _entries(cluster, resource, target.name_lower)
     return bool(there) and _is_early(_latest_entry(there), source) and may_be_sending(cluster, source)
@@ -299,9 +307,10 @@ def _record_unconfirmed(cluster: Cluster, resource: Resource, journey: _Migratio
 
 
 def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
-    """Treat a resource as unmanaged while a fence device may still reset the target node of its live migration.
+    """Treat a resource as unmanaged while the target of its live migration is waiting to rejoin the cluster.
 
-    Such a node may be running the resource, but can be neither probed nor treated as lost.
+    A node is kept waiting while a fence device may still reset it. It may be running the resource, but can be neither
+    probed nor treated as lost.
     """
     target = journey.target
     if cluster.state.as_run and target is not None and target.pending and not journey.resolved and resource.managed:
@@ -318,11 +327,12 @@ def _record_lost_target(cluster: Cluster, resource: Resource, journey: _Migratio
 
 
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
-    """Request the fencing of an offline node if a resource may have migrated live to it.
+    """Request the fencing of the offline node `target` if a resource may have migrated live to it.
 
-    Only fencing can stop the resource on that node, and even a restart on the source must wait for the fencing. The
-    source's history may be lost, so no record of the migration is required in two cases: the target is being fenced
-    anyway, or its last stop ran before the source could be fenced.
+    Only fencing can stop the resource there, so even a restart on the source node must wait for the fencing.
+
+    Normally the source's history must show the migration. Because that history can be lost, a migration is also assumed
+    if the target is unclean, or if the target last stopped the resource before the source could be fenced.
     """
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
@@ -350,10 +360,10 @@ def _mark_unprobed(resource: Resource, node: Node) -> None:
 
 
 def _add_target(cluster: Cluster, resource: Resource, target: Node, *, failed: bool) -> None:
-    """Mark a resource as active on its migration target.
+    """Mark a resource as active on the target node of its live migration.
 
-    The target's history may have been skipped because it showed the resource as stopped. It is now included in the
-    check for configuration changes.
+    Also make sure that its history on that node is checked for configuration changes. The history may have been skipped
+    earlier because it showed the resource as stopped.
     """
     history = cluster.history(resource.id, target.name_lower)
     if (
@@ -397,7 +407,10 @@ def _latest_entry(entries: Entries) -> HistoryEntry:
 
 
 def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
-    """Return the history entries after `reference` on the same node that show whether the resource is running there."""
+    """Return the history entries that are newer than the entry `reference` and show whether the resource is running.
+
+    All entries must come from the same node.
+    """
     return [each for each in entries if _establishes_state(each) and compare_entries(each, reference) > 0]
 
 
@@ -420,10 +433,10 @@ def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
 
 
 def _is_early_stop(entry: HistoryEntry) -> bool:
-    """Return whether a history entry is a stop that ran before the source of a possible live migration could be fenced.
+    """Return whether a history entry is a stop that ran while an unfenced node could still migrate the resource here.
 
-    Such a stop has `migrate_source` but no `migrate_target`. Pacemaker's stops may keep these attributes from an
-    earlier migration, but always both.
+    Such a stop is recorded with `migrate_source` but without `migrate_target`. Stops recorded by Pacemaker cannot be
+    confused with it, because they have either both attributes or neither.
     """
     return entry.task == "stop" and bool(entry.migrate_source) and not entry.migrate_target
 
@@ -433,8 +446,8 @@ def _is_early_probe(entry: HistoryEntry) -> bool:
 
 
 def _is_early(entry: HistoryEntry, source: str) -> bool:
-    """Return whether the resource could still have migrated live from `source` to this node after the stop or probe
-    `entry`.
+    """Return whether the stop or probe `entry` is inconclusive, because a live migration from `source` could finish
+    later.
     """
     return _is_early_stop(entry) or (_is_early_probe(entry) and (entry.migrate_source or "").lower() == source)
 

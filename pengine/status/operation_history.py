@@ -94,7 +94,10 @@ def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: Res
 
 
 def _may_expire(resource: Resource, node: Node) -> bool:
-    """Return whether results can expire, which requires a failure-timeout and a fail count on the node."""
+    """Return whether a resource's failures on a node can expire.
+
+    This requires a `failure-timeout` and a fail count there.
+    """
     return resource.settings.failure_timeout_ms > 0 and node.failures_recorded
 
 

@@ -42,11 +42,12 @@ def compare_entries(left: HistoryEntry, right: HistoryEntry) -> int:
 
 
 def compare_transitions(left: HistoryEntry, right: HistoryEntry) -> int | None:
-    """Compare two history entries from any nodes by transition number. The result is negative if `left` is older.
+    """Compare two history entries, possibly from different nodes, by transition number.
 
-    Return 0 for the same transition. Return None if the order is unknown: only the numbers of one controller are
-    comparable, and the clocks of two nodes never are. Simulated results come after all real ones, and are compared with
-    each other by time.
+    Return a negative number if `left` is older, and 0 if both belong to the same transition. Return None if different
+    DCs scheduled them, because neither their transition numbers nor the nodes' clocks can be compared.
+
+    Simulated results come after all real ones, and are compared with each other by time.
     """
     left_origin, right_origin = _transition(left), _transition(right)
     if left_origin is None or right_origin is None or is_self_initiated(left) or is_self_initiated(right):
@@ -62,7 +63,10 @@ def compare_transitions(left: HistoryEntry, right: HistoryEntry) -> int | None:
 
 
 def is_self_initiated(entry: HistoryEntry) -> bool:
-    """Return whether a node ran an operation without a request from the DC, and so uncoordinated with other nodes."""
+    """Return whether a node ran an operation without a request from the DC.
+
+    Such an operation was not coordinated with the actions on other nodes.
+    """
     return any(word in (entry.transition_key or "") for word in _SELF_INITIATED)
 
 
@@ -99,7 +103,10 @@ def _transition(entry: HistoryEntry) -> tuple[str, int] | None:
 
 
 def active_range(entries: list[HistoryEntry]) -> tuple[int, int]:
-    """Return the indexes of the last start and the last stop, which delimit the active recurring operations."""
+    """Return the indexes of the last start and the last stop in an operation history.
+
+    They are used to determine which of the recorded recurring operations are still active.
+    """
     stop_index = start_index = implied_start = implied_monitor = -1
     for position, entry in enumerate(entries):
         if entry.task == "stop" and entry.status == 0:

@@ -100,7 +100,10 @@ class OperationReader:
             self._fail(entry)
 
     def _ban_target(self) -> Resource:
-        """Return the resource that a hard failure bans: the whole clone for an anonymous instance, otherwise itself."""
+        """Return the resource to ban from the node after a hard failure.
+
+        This is the failed resource, or its whole clone if it is an instance of an anonymous clone.
+        """
         return self.resource if self.resource.settings.unique else self.resource.top()
 
     def _record(self, entry: HistoryEntry) -> None:
@@ -166,7 +169,10 @@ class OperationReader:
                 order_actions(fencing, action, FIRST_IMPLIES_THEN)
 
     def _handle_expired(self, entry: HistoryEntry, masked: bool) -> bool:
-        """Handle an expired result, and return whether it needs no further processing."""
+        """Process an operation result whose `failure-timeout` has expired.
+
+        Return True if the caller can skip the result.
+        """
         # Compare the original exit code, not the remapped one, so that the resource is probed again.
         if masked and entry.rc != self.expected:
             if self.resource.found.orig_role <= STOPPED:
@@ -187,9 +193,9 @@ class OperationReader:
         return False
 
     def _is_unresolved_stop(self, entry: HistoryEntry) -> bool:
-        """Return whether a failed operation is a stop that still leaves the resource's state unknown.
+        """Return whether a history entry is a failed stop after which the resource may still be running.
 
-        That is so unless the failure is ignored or a later result shows the state.
+        Return False if the failure is configured to be ignored, or if a later result shows the resource's state.
         """
         if not self.cluster.state.as_run or entry.task != "stop" or self.resource.is_connection:
             return False

@@ -153,7 +153,7 @@ def apply_history(cluster: Cluster, resource: Resource, node: Node, reaction: in
 
 
 def mark_known(resource: Resource, node: Node) -> None:
-    """Record that a resource's state on a node is known. For an anonymous instance, this covers its clone too."""
+    """Record that a resource's state on a node is known. For an instance of an anonymous clone, also mark the clone."""
     current: Resource | None = resource
     while current is not None:
         current.found.known_on[node.index] = node

@@ -42,9 +42,9 @@ def read_status(cluster: Cluster) -> None:
 
 
 def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) -> bool:
-    """Make one pass over the nodes, and read each unread operation history that can be interpreted by now.
+    """Read the operation history of each node that has not been read yet and is ready. Return whether any was read.
 
-    Return whether any history was read.
+    Several passes may be needed, because the state of a remote or guest node depends on the history of other nodes.
     """
     progress = False
     for status in cluster.state.node_status:
@@ -62,17 +62,18 @@ def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) 
 def _nesting(node: Node) -> tuple[bool, bool]:
     """Return a sort key for reading node histories: remote nodes, then guest nodes, then bundle containers.
 
-    If a guest or container were read before its host, the resource that runs it would appear stopped, and it would be
-    recovered.
+    A host must be read before the guests or containers that run on it. Otherwise their resources would appear to be
+    stopped, and the scheduler would recover them needlessly.
     """
     return node.is_guest, bool(node.status_attributes.get("host"))
 
 
 def _is_accounted_for(node: Node) -> bool:
-    """Return whether to read the history of a remote or guest node that has no connection.
+    """Return whether the operation history of a disconnected remote or guest node is still valid and should be read.
 
-    The history is valid if the controller has recorded that the node may run resources or is absent. It is always valid
-    for a guest node, whose resources outlive the connection and whose history is erased when it stops.
+    For a remote node, the controller must have recorded that the node may be running resources, or is neither connected
+    nor fenced. A guest node's history is always valid: its resources keep running without the connection, and the
+    history is erased when the guest stops.
     """
     return node.is_guest or node.may_run_something or bool(node.status_attributes.get("absent"))
 
@@ -118,10 +119,10 @@ def _finish_remote_nodes(cluster: Cluster) -> None:
 
 
 def _apply_recorded_remote_state(cluster: Cluster, node: Node, connection: Resource) -> None:
-    """Apply the controller's recorded state of a remote node.
+    """Update the scheduler's model of a remote node from the state that the controller recorded in the CIB.
 
-    A failed connection causes immediate fencing, because the controller has already tried to connect from every cluster
-    node.
+    If the connection has failed, the node is fenced at once, because the controller has already tried to connect from
+    every cluster node.
     """
     if node.status_attributes.get("absent"):
         node.shutdown = True

@@ -49,12 +49,12 @@ class Updater:
     """The interface for re-evaluating an action's orderings after its flags have changed."""
 
     def update(self, action: Action) -> None:
-        """Re-evaluate the orderings that lead to an action."""
+        """Recompute flags, such as runnable and optional, for an action and the actions that are ordered before it."""
         raise NotImplementedError
 
 
 def clear_because(action: Action, flag: int, cause: Action) -> None:
-    """Clear a flag on an action, and record the other action that caused it."""
+    """Clear a flag, such as runnable or optional, on `action`, and record the action `cause` as the reason."""
     if not action.flags & flag:
         return
     action.clear(flag)
@@ -146,7 +146,9 @@ _RARER_FILTERS = (
 
 
 def _changes_nothing(mark: int, flags: int) -> bool:
-    """Return whether an ordering flag has no effect on the later action, given the first action's `flags`."""
+    """Return whether the ordering flag `mark` leaves the `then` action unchanged, given the `flags` of the `first`
+    action.
+    """
     if mark == ORDERED:
         return True
     if mark == UNRUNNABLE_FIRST_BLOCKS:
@@ -194,7 +196,10 @@ def _apply_mark(
     filters: int,
     mark: int,
 ) -> int:
-    """Apply one ordering flag, propagating it to the members of a group or the instances of a clone."""
+    """Update the actions `first` and `then` according to one flag (`mark`) of the ordering between them.
+
+    For a group or clone, the actions of the members or instances are updated too.
+    """
     if _changes_nothing(mark, flags):
         if owner.kind <= GROUP or then.resource is None:
             return 0
@@ -283,13 +288,18 @@ def _apply_interleaved(
 
 
 def _instance_action(instance: Resource, task: str, node: Node | None, inside: bool) -> Action | None:
-    """Return an instance's action for a task. With `inside`, use the primitive within a bundle container."""
+    """Return a clone instance's action of type `task`, such as `start`.
+
+    If `inside` is true and the instance is a bundle's container, return the action of the primitive in that container.
+    """
     chosen = instance.role_object() if inside else instance
     return newest_action(chosen, task, node if chosen is instance else None)
 
 
 def _unassign(cluster: Cluster, instance: Resource) -> int:
-    """Unassign an instance that has no matching instance in the interleaved clone that it depends on."""
+    """Keep a clone instance stopped because the interleaved clone that it depends on has no instance on the
+    same node.
+    """
     before = _has_node(instance)
     assign_to_node(cluster, instance, None, forced=True, stop_if_fail=True)
     return CHANGED_THEN if before else 0
@@ -300,9 +310,10 @@ def _has_node(resource: Resource) -> bool:
 
 
 def _apply_plain(updater: Updater, first: Action, then: Action, flags: int, filters: int, mark: int) -> int:
-    """Update the flags of two ordered actions for one ordering flag, without descending into members or instances.
+    """Update the actions `first` and `then` according to one flag (`mark`) of the ordering between them.
 
-    `flags` are the effective flags of `first`.
+    The actions of group members and clone instances are not updated. `flags` are the flags of `first`, as returned by
+    `flags_of`.
     """
     first_before, then_before = first.flags, then.flags
     if mark == ASYMMETRIC:
@@ -341,11 +352,13 @@ def _apply_plain(updater: Updater, first: Action, then: Action, flags: int, filt
 
 
 def _follow_then(first: Action, then: Action, flags: int) -> None:
-    """If the action `then` is required, update the flags of the action `first` that is ordered before it.
+    """Update the action `first` when the action `then`, which is ordered after it, must be executed.
 
-    An optional `first` becomes required only if the actions of its group members or clone instances are required. If
-    `then` is required because its resource stops, the first resource's start becomes unrunnable, and that makes its
-    stop required.
+    `first` becomes required only if `flags` shows that the actions of its group members or clone instances are
+    required. If `then` cannot be part of a live migration, `first` cannot either.
+
+    Stops need no special handling here. If the resource of `then` stops, the resource of `first` cannot start, and that
+    already makes its stop required.
     """
     if then.flags & OPTIONAL:
         return

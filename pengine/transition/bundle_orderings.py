@@ -33,7 +33,9 @@ def order_promotable_phases(cluster: Cluster, resource: Resource) -> None:
 
 
 def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) -> None:
-    """Order a container's start and stop within those of its bundle."""
+    """Order a container's start and stop between the pseudo-actions that begin and complete its bundle's start and
+    stop.
+    """
     container = replica.container
     order_tasks(cluster, bundle, "start", container, "start", UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED)
     if replica.child is not None:
@@ -52,7 +54,7 @@ def order_address(cluster: Cluster, replica: BundleReplica) -> None:
 
 
 def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> None:
-    """Order the actions of the bundled clone within those of its bundle."""
+    """Order each action of the clone inside a bundle between the bundle's pseudo-actions that begin and complete it."""
     tasks = [("start", "running"), ("stop", "stopped")]
     if clone.settings.promotable:
         tasks += [("promote", "promoted"), ("demote", "demoted")]
@@ -62,9 +64,10 @@ def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> 
 
 
 def order_replica_probes(cluster: Cluster, bundle: Resource, replica: BundleReplica, node: Node) -> None:
-    """Add the probe orderings of a bundle replica.
+    """Order the probes of a bundle replica.
 
-    Its container is probed before the other replicas start, and is started before the replica's connection is probed.
+    The replica's container is probed before the other replicas start. The replica's remote connection is probed after
+    its container has started.
     """
     container = replica.container
     key = operation_key(container.id, "monitor")

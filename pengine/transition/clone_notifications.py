@@ -24,7 +24,10 @@ from pengine.working_set.constraint_types import Notification
 
 
 def add_notifications(cluster: Cluster, clone: Resource, task: str, action: Action, complete: Action) -> None:
-    """Create the notification pseudo-actions before and after a clone's task. They are optional if the task is."""
+    """Create the pseudo-actions for the notifications before and after a clone action, such as start or promote.
+
+    If the clone action is optional, the notifications are optional too.
+    """
     pre = _pseudo(cluster, clone, action, "notify", "pre", task)
     pre_done = _pseudo(cluster, clone, action, "notified", "confirmed-pre", task)
     pre.set(RUNNABLE)

@@ -30,10 +30,10 @@ _CHECKED_ONCE = frozenset({"monitor", "start", "promote", "migrate_from"})
 
 
 def check_configuration_changes(cluster: Cluster, *, floating: bool = False) -> None:
-    """Compare the operation history of every usable node with the configuration, and act on the differences.
+    """Schedule the actions, such as restarts, for resources whose configuration differs from their operation history.
 
-    Bundle connections that use their host's address can be compared only after the containers are assigned. If
-    `floating` is true, only those connections are checked. Otherwise all other resources are checked.
+    If `floating` is true, check only the bundle connections that use the address of their container's host. These can
+    be checked only after the containers are assigned to nodes. If `floating` is false, check all other resources.
     """
     by_name = {history.id: _HistoryCandidates() for _, history, _ in cluster.histories}
     if by_name:
@@ -80,7 +80,7 @@ class _HistoryCandidates:
             self._by_node.setdefault(node.index, []).append(resource)
 
     def concerned(self, history: ResourceHistory, node: Node) -> list[Resource]:
-        """Return the primitives that must be checked against a node's history."""
+        """Return the primitives whose configuration must be compared with this operation history on `node`."""
         if self._uniform and is_same_agent(self.all[0], history):
             return self._by_node.get(node.index, _NO_RESOURCES)
         return self.all
@@ -165,7 +165,10 @@ def _cancel(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntr
 
 
 def _check_entry(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> bool:
-    """Schedule the actions needed if a recorded operation differs from the configuration. Return whether it does."""
+    """Return whether a recorded operation differs from the configuration.
+
+    If so, schedule actions to apply the change.
+    """
     if entry.interval_ms and find_operation(resource, entry.task, entry.interval_ms, False) is None:
         if cluster.options.cancel_removed_actions:
             _cancel(cluster, resource, node, entry, "removed from configuration")

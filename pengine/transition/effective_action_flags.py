@@ -23,10 +23,13 @@ COMPLETED_BY = {begun: done for done, begun in BEGUN_BY.items()}
 
 
 def flags_of(action: Action, node: Node | None) -> int:
-    """Return an action's effective flags, optionally for one node.
+    """Return an action's flags, such as runnable and optional, either overall or for one node.
 
-    For a group, clone or bundle, they are derived from the members' actions and cached until a member changes. As a
-    side effect, the action itself can become required or unrunnable.
+    The flags of a group, clone or bundle action are computed from the actions of its members. They are cached until a
+    member's action changes.
+
+    The computation also updates `action.flags`, because the members' actions can make the parent's action required or
+    unrunnable.
     """
     resource = action.resource
     if resource is None or resource.kind == PRIMITIVE:
@@ -46,7 +49,7 @@ def flags_of(action: Action, node: Node | None) -> int:
 
 
 def flags_for_ordering(action: Action, node: Node | None) -> int:
-    """Return an action's effective flags for an ordering with an action on `node`.
+    """Return the flags, such as runnable and optional, to use when `action` is ordered with another action on `node`.
 
     A clone's action counts as runnable if it is runnable on any node.
     """
@@ -77,9 +80,10 @@ def _group_flags(action: Action, node: Node | None) -> int:
 
 
 def original_task(action: Action) -> str:
-    """Return the task of the instances that a clone's pseudo-action stands for, such as `start` for `running`.
+    """Return the name of the instance action that corresponds to a clone's pseudo-action, such as `start` for
+    `running`.
 
-    If the instances are groups, the task is returned unchanged, because groups have such pseudo-actions themselves.
+    For a cloned group, the name is returned unchanged, because groups have the same pseudo-actions.
     """
     if action.original_task is None:
         action.original_task = _original_task(action)
@@ -101,9 +105,9 @@ _INSIDE = frozenset({"promote", "promoted", "demote", "demoted", "notify", "noti
 
 
 def _relevant_instances(resource: Resource, task: str) -> list[Resource]:
-    """Return the instances whose actions determine a clone's or bundle's flags for a task.
+    """Return the instances whose actions determine whether a clone's or bundle's action is runnable and required.
 
-    For promotion, demotion and notification in a bundle, these are the primitives inside the containers.
+    For a bundle's promote, demote and notify actions, these are the primitives inside the containers.
     """
     if resource.bundled is not None and task in _INSIDE:
         return resource.bundled.children
@@ -145,7 +149,11 @@ _NOTHING: list[Action] = []
 
 
 def _instance_actions(resource: Resource, about: str, task: str) -> InstanceActions:
-    """Index the instances' actions for `task`. `about` is the task of the clone's or bundle's own action."""
+    """Collect the actions of type `task`, such as `start`, of a clone's or bundle's instances, indexed by node.
+
+    `about` is the type of the parent's own action. For a bundle, it decides whether the containers or the primitives
+    inside them are used.
+    """
     parts = InstanceActions()
     begun = BEGUN_BY.get(task, task)
     for instance in _relevant_instances(resource, about):

@@ -89,10 +89,10 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
 
 
 def _lacks_only_a_member(cluster: Cluster, node: Node) -> bool:
-    """Return whether a remote node's connection has not failed, but no cluster node is available to run it.
+    """Return whether a remote node's connection is healthy but has no cluster node to run on.
 
-    Such a remote node is fenced only after the unclean cluster nodes that are still online. If fencing those nodes
-    fails, they can still connect to the remote node.
+    Such a remote node is fenced only after the cluster nodes that are unclean but still online. If their fencing fails,
+    one of them can still run the connection.
     """
     connection = node.connection
     if not cluster.state.as_run or connection is None:
@@ -124,8 +124,8 @@ def _shutdown_action(cluster: Cluster, node: Node) -> Action:
 def _order_after_probes(cluster: Cluster, shutdown: Action) -> None:
     """Order a node's shutdown after its probes.
 
-    A node that leaves cleanly reports to its peers exactly which resources it leaves running, so the state of all its
-    resources must be known.
+    A node that leaves cleanly reports to its peers which resources it leaves running. It needs the probe results to do
+    so.
     """
     for action in cluster.actions:
         resource = action.resource
@@ -207,9 +207,10 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
 
 
 def _order_migration_checks(cluster: Cluster, resource: Resource, fencing: Action) -> None:
-    """Order a migratable resource's stops and probes on other nodes after the fencing of a lost node.
+    """Make the stops and probes of a live-migratable resource wait for the fencing of a lost node.
 
-    Until it is fenced, that node may still complete a live migration, so earlier results would prove nothing.
+    Until the lost node is fenced, it can still migrate the resource to another node. An earlier stop or probe there
+    would not prove that the resource is stopped.
     """
     assert fencing.node is not None
     if _is_never_in(cluster, resource, fencing.node):

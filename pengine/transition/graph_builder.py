@@ -108,7 +108,9 @@ class _Builder:
                     self.add_resource(part)
 
     def add(self, action: Action) -> None:
-        """Add an action and its inputs to the graph, if the action is to be executed."""
+        """Add an action to the transition graph, with the list of actions that it waits for, if it is to be
+        executed.
+        """
         if not action.deduplicated:
             merge_duplicate_edges(action)
         if action.flags & IN_GRAPH or not belongs_in_graph(self._cluster, action):
@@ -126,7 +128,7 @@ class _Builder:
         self.synapses.append(Synapse(len(self.synapses), max(priority, 0), (described,), tuple(inputs)))
 
     def outside(self) -> tuple[DescribedAction, ...]:
-        """Return the actions that are inputs of a synapse but are not in the graph themselves."""
+        """Return the actions that are not in the transition graph although an action in the graph waits for them."""
         missing = (action for action in self._awaited.values() if not action.flags & IN_GRAPH)
         return tuple(describe_action(self._cluster, action) for action in missing)
 

@@ -50,9 +50,9 @@ def add_internal_orderings(cluster: Cluster) -> None:
 
 
 def insert_internal_orderings(cluster: Cluster, position: int) -> None:
-    """Add the implicit orderings at an earlier position in the list of ordering requests.
+    """Insert the resources' implicit orderings at index `position` in the scheduler's list of orderings to apply.
 
-    The position matters, because the sequence of the requests affects the order of the actions.
+    They are not simply appended, because the sequence of that list affects the order of the actions.
     """
     requests = cluster.ordering_requests
     cluster.ordering_requests = requests[:position]
@@ -80,10 +80,10 @@ def _add_for(cluster: Cluster, resource: Resource) -> None:
 
 
 def _add_for_bundle(cluster: Cluster, bundle: Resource) -> None:
-    """Add a bundle's implicit orderings.
+    """Add the implicit orderings of a bundle.
 
-    Those within each child resource are added first, so that they do not apply to actions that the later orderings
-    create.
+    The internal orderings of each child resource are added before the orderings between the children. The latter can
+    create new actions, to which the internal orderings must not apply.
     """
     for replica in bundle.replicas:
         _add_for(cluster, replica.container)
@@ -117,7 +117,10 @@ def _add_for_primitive(cluster: Cluster, resource: Resource) -> None:
 
 
 def add_load_stopped_actions(cluster: Cluster) -> None:
-    """Create each node's `load_stopped` pseudo-action, including for resources that will later be skipped."""
+    """Create the `load_stopped` pseudo-actions, which make starts on a node wait until stops have freed its capacity.
+
+    Resources that the scheduler will skip because they need no actions are taken into account too.
+    """
     if cluster.options.placement_strategy == "default":
         return
     by_name = sorted(cluster.nodes, key=lambda node: node.name)
@@ -137,7 +140,10 @@ def add_load_stopped_actions(cluster: Cluster) -> None:
 
 
 def _with_utilization(resource: Resource) -> Iterator[Resource]:
-    """Yield the managed primitives that have utilization attributes, in the order in which `_add_for` visits them."""
+    """Yield the managed primitives within a resource that have utilization attributes.
+
+    They are yielded in the same sequence in which `_add_for` adds their implicit orderings.
+    """
     if resource.kind == PRIMITIVE and resource.managed and resource.utilization:
         yield resource
     parts = sorted(resource.children, key=instance_number) if resource.kind == CLONE else resource.children
@@ -157,7 +163,10 @@ def _load_stopped_action(cluster: Cluster, node: Node) -> Action:
 
 
 def _order_load(cluster: Cluster, resource: Resource) -> None:
-    """Order a resource's stops before `load_stopped`, and its starts after it, so that capacity is freed first."""
+    """Order a resource's actions so that a node's capacity is freed before it is used again.
+
+    Stops come before the node's `load_stopped` pseudo-action, and starts come after it.
+    """
     for node in resource.found.running_on:
         stopped = _load_stopped_action(cluster, node)
         key = operation_key(resource.id, "stop")
@@ -228,8 +237,10 @@ def _order_member_with_group(
 
 
 def _marks_of_member(group: Resource, is_first: bool) -> tuple[int, int]:
-    """Return the flags for two orderings: group stop before member stop, and member stop before the group's
-    `stopped`.
+    """Return the flags of the two orderings that tie a member's stop to the stop of its group.
+
+    The first puts the member's stop after the group's `stop` pseudo-action. The second puts it before the group's
+    `stopped` pseudo-action.
     """
     if group.settings.ordered and is_first:
         return THEN_IMPLIES_FIRST_GRAPHED | ORDERED, FIRST_IMPLIES_THEN
@@ -321,7 +332,7 @@ def _order_apart(cluster: Cluster, colocation: Colocation) -> None:
 
 
 def _role_tasks(role: int) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the tasks by which a resource loses a role, and those by which it gains it."""
+    """Return the names of the actions that take a resource out of a role, and of those that bring it into the role."""
     if role == PROMOTED:
         return ("demote",), ("promote",)
     if role == UNPROMOTED:

@@ -44,7 +44,10 @@ def _is_restarting_guest(node: Node) -> bool:
 
 
 def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -> None:
-    """Create the migration actions in addition to the stop and start. The orderings decide which pair is executed."""
+    """Create the `migrate_to` and `migrate_from` actions for a resource that may migrate live.
+
+    The ordinary stop and start are also created, in case order constraints later rule out the live migration.
+    """
     assigned = resource.placement.assigned
     assert assigned is not None
     start = request_task(cluster, resource, "start", assigned, True)
@@ -81,10 +84,10 @@ def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -
 
 
 def drop_fallback_stops(cluster: Cluster) -> None:
-    """Drop the fallback stop on the target node of each half-finished live migration that can be completed.
+    """Remove the unneeded stop on the target node of each half-finished live migration that can be completed.
 
-    Orderings can turn such a migration into a stop and a start. The resource is already on the target by then, and must
-    be stopped there too. That fallback stop is always created in advance, so that all orderings apply to it.
+    Order constraints can force a restart instead of completing the migration. The resource must then be stopped on the
+    target as well as on the source. The scheduler therefore always creates that stop before it applies the orderings.
     """
     for resource, _, target in cluster.possible_arrivals:
         arrival, stop = first_action(resource, "migrate_from", target), first_action(resource, "stop", target)

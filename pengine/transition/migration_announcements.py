@@ -44,9 +44,10 @@ def with_announcements(graph: Graph) -> Graph:
 
 
 def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
-    """Return the graph with `MAY_ARRIVE_FROM` set on each stop or probe after which the resource may still migrate in.
+    """Return the transition graph with inconclusive stops and probes marked with `MAY_ARRIVE_FROM`.
 
-    This can happen if the source node of the live migration cannot be fenced, for example without quorum.
+    A stop or probe is inconclusive if the resource can still arrive on that node by live migration afterwards. This can
+    happen if the migration's source node cannot be fenced, for example without quorum.
     """
     sources = {
         (resource.id, target.name): source
@@ -81,10 +82,12 @@ def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:
 
 
 def with_migration_sources(graph: Graph, cluster: Cluster) -> Graph:
-    """Return the graph with `Action.migration_sources` set on the stops and probes of resources that migrate live.
+    """Return the transition graph with possible migration sources listed on the stops and probes of migratable
+    resources.
 
-    Only the DC knows whether a remote node is reachable at this moment. An unreachable one may still be sending the
-    resource, so a stop or a probe on another node would prove nothing.
+    The sources are remote or guest nodes, and are stored in `Action.migration_sources`. The DC needs the list, because
+    only the DC knows whether those nodes are reachable. An unreachable node may still be migrating the resource, which
+    makes a stop or probe on another node inconclusive.
     """
     if not (can_resolve_remote_nodes(cluster) and any(node.is_remote_kind for node in cluster.nodes)):
         return graph

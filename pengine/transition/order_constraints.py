@@ -40,7 +40,7 @@ _BLOCKING = frozenset({"start", "promote", "migrate_from"})
 
 
 def unpack_order(cluster: Cluster, definition: OrderDefinition) -> None:
-    """Add the ordering requests for a configured order constraint."""
+    """Queue the orderings between actions that a configured order constraint requires."""
     kind = _kind(definition.kind, definition.score)
     symmetric = _is_symmetric(definition.symmetrical, kind)
     if definition.sets:

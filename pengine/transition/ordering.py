@@ -108,15 +108,15 @@ def _find_by_task(resource: Resource, key: str) -> list[Action]:
 
 
 def _is_own_key(resource: Resource, key: str) -> bool:
-    """Return whether an operation key already contains this resource's id, so that it need not be rewritten for it."""
+    """Return whether an operation key, such as `web_start_0`, names exactly this resource."""
     length = len(resource.id)
     return key.startswith("_", length) and key.count("_", length) == 2 and key.startswith(resource.id)
 
 
 def _make_first(cluster: Cluster, resource: Resource, key: str) -> Action | None:
-    """Create the action on the `first` side of an ordering, when it does not exist yet.
+    """Create the missing action that an ordering names as its `first` action.
 
-    Return None instead for a stop of a stopped resource or a demote of an unpromoted one.
+    Return None if the action would be pointless: a stop of a stopped resource, or a demote of an unpromoted one.
     """
     _, task, interval_ms = split_key(key)
     role = role_of(resource, True)
@@ -138,13 +138,18 @@ def _order_resource_after(cluster: Cluster, first: Action | None, resource: Reso
 
 
 class OrderingEngine(Updater):
-    """Propagates action flags along ordering edges until they no longer change."""
+    """Determines which actions are required and runnable, by applying the orderings repeatedly until nothing
+    changes.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
 
     def update(self, action: Action) -> None:
-        """Evaluate an action's incoming edges and, if its flags change, the actions that follow it."""
+        """Recompute whether an action is required and runnable, from the actions that are ordered before it.
+
+        If the result changes, also update the actions that are ordered after it.
+        """
         then = action
         changed = 0
         last_flags = then.flags
@@ -176,9 +181,9 @@ class OrderingEngine(Updater):
                 self.update(after.action)
 
     def _evaluate_and_cache(self, then: Action, edge: Edge) -> int:
-        """Apply an ordering edge to the flags of its two actions.
+        """Update the flags, such as runnable and optional, of the two actions that an ordering connects.
 
-        If that changes nothing, mark the edge to be skipped until one of the actions changes.
+        If no flag changes, the ordering is skipped in later passes until one of its actions changes.
         """
         first = edge.action
         before = first.changes.count + then.changes.count
@@ -251,7 +256,9 @@ class OrderingEngine(Updater):
 
 
 def _is_part(first: Action, then: Action) -> bool:
-    """Return whether `first` belongs to a primitive inside the group, clone or bundle of `then`."""
+    """Return whether the action `first` is for a primitive inside the group, clone or bundle that the action `then` is
+    for.
+    """
     return (
         first.resource is not None
         and first.resource.kind == PRIMITIVE
@@ -293,10 +300,10 @@ def _completion_action(action: Action) -> Action:
 
 
 def drop_invalid_orderings(cluster: Cluster) -> None:
-    """Drop orderings that cannot be satisfied.
+    """Drop the orderings that cannot be satisfied.
 
-    These are utilization orderings that form a loop, and orderings of an action on a guest node before an action of the
-    resource that hosts that node.
+    There are two kinds: utilization orderings that form a loop, and orderings in which a virtual machine or container
+    resource waits for an action on its own guest node.
     """
     if not cluster.guests and cluster.options.placement_strategy == "default":
         return  # there are no guest nodes and no capacity orderings
@@ -333,16 +340,16 @@ def _drop_invalid_connection_orderings(cluster: Cluster) -> None:
 
 
 def _is_abandoned_migration(first: Action, then: Action) -> bool:
-    """Return whether a remote connection's action waits for a live migration step on its node that will not run.
+    """Return whether `then`, an action of a remote connection, waits for a live migration action that will never run.
 
-    That happens when the migration has been replaced by a stop and a start.
+    This happens when a migration to or from the remote node has been replaced by a stop and a start.
     """
     is_abandoned = first.task in ("migrate_to", "migrate_from") and not first.flags & RUNNABLE
     return is_abandoned and first.node is not None and first.node.connection is then.resource
 
 
 def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
-    """Return whether an edge wrongly orders an action on a guest node before an action of the resource hosting that
+    """Return whether an ordering wrongly makes a virtual machine or container resource wait for an action on its guest
     node.
     """
     node = first.node
@@ -354,7 +361,7 @@ def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
 
 
 def _leads_to(cluster: Cluster, origin: Action, start: Action) -> bool:
-    """Return whether `start` waits for `origin`, directly or indirectly."""
+    """Return whether the action `start` is ordered after the action `origin`, directly or indirectly."""
     seen: set[int] = set()
     waiting = [start]
     while waiting:

@@ -41,9 +41,9 @@ def order_probes(cluster: Cluster) -> None:
 
 
 def _leading_to_restarts(cluster: Cluster) -> set[int]:
-    """Return the ids of the actions from which a chain of orderings may lead to a resource's restart.
+    """Return the IDs of the actions that may cause a resource to restart, directly or through other orderings.
 
-    The search for restarts that must wait for a probe can skip all other actions.
+    This speeds up the later search for restarts that must wait for a probe, which can ignore all other actions.
     """
     waiting: list[Action] = []
     for action in cluster.actions:
@@ -82,7 +82,7 @@ def _order_probes_of(cluster: Cluster, resource: Resource, leading: set[int]) ->
 
 
 def _order_instance_starts(probe: Action, edge: Edge) -> None:
-    """Make an unrunnable probe block the starts of its clone's inactive instances."""
+    """If the probe of a clone instance cannot run, prevent the clone's inactive instances from starting."""
     then = edge.action
     if (
         then.resource is None
@@ -132,7 +132,9 @@ def _stops_before_restarts(cluster: Cluster, probed: Resource, after: Action) ->
 
 
 def _following(cluster: Cluster, probed: Resource, resource: Resource, action: Action) -> list[Action]:
-    """Return the actions that a group, clone or bundle action implies, including those of its own members."""
+    """Return the later actions that an action of a group, clone or bundle triggers, including actions of its
+    members.
+    """
     partner: Resource | None = None
     interleaved = resource.kind > GROUP and resource.settings.interleave
     if interleaved:
@@ -150,7 +152,10 @@ def _following(cluster: Cluster, probed: Resource, resource: Resource, action: A
 
 
 def _order_instead_of_stop(wish: OrderingRequest) -> None:
-    """Make actions that wait for a resource's stop also wait for its probes, which may find it running."""
+    """Make the actions that are ordered after a resource's stop also wait for the resource's probes.
+
+    A probe may find that the resource is running and still has to be stopped.
+    """
     resource = wish.first_resource
     if resource is None or resource.kind != PRIMITIVE or resource is wish.then_resource:
         return

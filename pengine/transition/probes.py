@@ -78,8 +78,9 @@ def _is_known(resource: Resource, nodes: set[int]) -> bool:
 
 
 class _ProbeInstances:
-    """Selects the instance of an anonymous clone to probe on each node: one with history there, or one
-    assigned there.
+    """Selects which instance of an anonymous clone to probe on each node.
+
+    It chooses an instance that has operation history on the node or is assigned to the node.
     """
 
     __slots__ = ("_assigned", "_first", "_known")
@@ -175,9 +176,10 @@ def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
 
 
 def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Return whether a guest node will be up, so that a resource can be probed on it.
+    """Return whether a guest node stays up during the transition, so that a resource can be probed on it.
 
-    If it will not be, order the resource's start after the probe or stop of the virtual machine or container instead.
+    If not, this function also makes the resource's start wait until the guest's virtual machine or container has been
+    probed or stopped.
     """
     connection = node.connection
     assert connection is not None

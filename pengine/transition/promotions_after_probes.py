@@ -15,7 +15,10 @@ from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 def order_promotions_after_probes(cluster: Cluster) -> None:
-    """Order promotions after the relevant probes. Call this after all other orderings, so that it can avoid loops."""
+    """Make the promotions of a clone or bundle wait for its probes on nodes where its operation history was erased.
+
+    Call this after all other orderings have been applied, so that orderings that would form a loop can be omitted.
+    """
     promotions: dict[Resource, list[Action]] = {}
     for action in cluster.actions:
         if action.task == "promote" and action.resource and action.resource.kind == PRIMITIVE and is_due(action):
@@ -30,10 +33,11 @@ def order_promotions_after_probes(cluster: Cluster) -> None:
 
 
 def _checks(cluster: Cluster, top: Resource, node: Node) -> list[Action]:
-    """Return the actions that probe or stop the instances of a clone or bundle on a node.
+    """Return the actions that establish whether a clone or bundle is running on a node: its probes and stops there.
 
-    A remote or guest node is not probed while it seems to be down or is about to stop. The result therefore also
-    includes the probes of its connection, and the probes and stop of the resource that hosts the guest.
+    Resources are not probed on a remote or guest node that seems to be down or is about to stop. For such nodes, the
+    result also includes the probes of the node's connection, and the probes and stop of the guest's virtual machine or
+    container.
     """
     connection = node.connection
     launcher = connection.launcher if connection is not None else None

@@ -140,7 +140,10 @@ def _cancel_for_role(
 
 
 def _add_for_stopped_role(cluster: Cluster, resource: Resource, operation: OperationDefinition) -> None:
-    """Schedule a monitor for the Stopped role on all nodes but the assigned one. Anonymous clones are excluded."""
+    """Schedule a `role=Stopped` monitor on every node where the resource should not run.
+
+    Anonymous clones are skipped.
+    """
     if parse_role(operation.attributes.get("role")) != STOPPED or not resource.settings.unique:
         return
     key = operation_key(resource.id, operation.name, operation.interval_ms)

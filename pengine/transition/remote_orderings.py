@@ -56,10 +56,10 @@ def order_remote_actions(cluster: Cluster) -> None:
 
 
 def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
-    """Return whether an action stops a connection on a cluster node from which it has already migrated.
+    """Return whether an action only cleans up a remote connection on the cluster node that it has migrated away from.
 
-    Such a stop does not disconnect the remote node, so the orderings of the connection's stop do not apply to it. They
-    would turn every live migration to or from the remote node into a restart.
+    Such a stop does not disconnect the remote node, so the usual orderings for stopping a connection must not apply.
+    Applying them would turn every live migration to or from the remote node into a restart.
     """
     resource = action.resource
     if not (action.flags & MIGRATION_ABORT and cluster.state.as_run and resource and resource.is_connection):
@@ -68,7 +68,7 @@ def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
 
 
 def _order_stop_elsewhere(cluster: Cluster, resource: Resource, node: Node, connection: Resource) -> None:
-    """Delay a moving resource's stop until the connection to its new node has started."""
+    """If a resource moves to a remote or guest node, delay its stop on the old node until the new node is connected."""
     key = operation_key(connection.id, "start")
     for other in reversed(list(resource.work.actions)):
         if other.task == "stop" and other.node is not node:

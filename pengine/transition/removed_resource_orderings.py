@@ -35,10 +35,12 @@ def block_replacements(cluster: Cluster) -> None:
 
 
 def order_after_removed(cluster: Cluster) -> None:
-    """Make resources that may replace a removed resource wait until that resource has stopped.
+    """Make resources wait for the stop of any resource that they may be replacing and that is no longer configured.
 
-    One pseudo-action is used for each set of resources with the same agent or name. Call this after orderings are
-    applied: an action that the stops depend on must not wait for them, or the graph would have a loop.
+    Resources are matched by agent or name, and each matching set waits on one pseudo-action.
+
+    Call this after the other orderings have been applied. To avoid a loop, actions that are already ordered before such
+    a stop are not made to wait for it.
     """
     for key, stops, successors in _similar_resources(cluster):
         due = [stop for _, stop in stops if is_due(stop)]
@@ -86,10 +88,10 @@ def _group_keys(resource: Resource) -> tuple[str, str]:
 
 
 def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, node: Node) -> bool:
-    """Return whether `resource` appears to be the same service as the resource `removed`, which is no longer
+    """Return whether `resource` appears to manage the same service as `removed`, a resource that is no longer
     configured.
 
-    It does if it has the same name, or the parameters with which the removed resource ran.
+    This is assumed if both have the same name, or if `resource` has the parameters with which `removed` ran.
     """
     if resource.base_id == base_name(removed.id):
         return True
@@ -100,7 +102,9 @@ def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, no
 
 
 def prerequisites(actions: list[Action]) -> set[int]:
-    """Return the ids of all actions that these may wait for, directly or indirectly."""
+    """Return the IDs of all actions that may have to complete before `actions` can run, including indirect
+    prerequisites.
+    """
     found: set[int] = set()
     pending = list(actions)
     while pending:

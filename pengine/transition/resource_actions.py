@@ -70,8 +70,9 @@ def _create_group_actions(cluster: Cluster, group: Resource) -> None:
 
 
 def _create_stops(cluster: Cluster, collective: Resource) -> None:
-    """Create only the stop actions for a clone that must stop some instances, or for one instance of such a cloned
-    group.
+    """Create the stop actions of a clone whose only change is that some instances stop.
+
+    For a cloned group, this function also handles each group instance that stops.
     """
     for part in collective.children:
         if part.work.settled:
@@ -287,7 +288,10 @@ class _PrimitivePlan:
                 self.need_stop = True
 
     def _restart_chain(self) -> None:
-        """Create the actions that restart the resource into its current role. They are optional unless needed."""
+        """Create the actions that stop the resource and bring it back to its current role.
+
+        If no restart is needed, the actions are marked optional and are not executed.
+        """
         resource = self.resource
         self.restarting = True
         role = resource.found.orig_role

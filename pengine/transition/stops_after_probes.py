@@ -25,10 +25,10 @@ _T = TypeVar("_T")
 
 
 def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[Synapse]:
-    """Return the graph's synapses, changed so that each stop waits for the probes whose results may make it
+    """Return the transition's actions, changed so that each stop waits for any probe that could make the stop
     unnecessary.
 
-    Probes that themselves wait for such a stop are not used, so no ordering loop can result.
+    To avoid an ordering loop, a probe is ignored if it must itself wait for one of these stops.
     """
     operations = [each for each in cluster.actions if each.flags & IN_GRAPH and not each.flags & PSEUDO]
     probes = [each for each in operations if each.task == "monitor" and not each.interval_ms]
@@ -72,7 +72,9 @@ def _is_urgent(cluster: Cluster, stop: Action) -> bool:
 
 
 def _independent(probes: list[Action], stops: list[Action], inputs: dict[int, tuple[int, ...]]) -> list[Action]:
-    """Return the probes that wait neither for one of the stops nor for an action outside the graph."""
+    """Return the probes that do not have to wait for any action in `stops`, or for an action that is not in the
+    transition.
+    """
     successors: dict[int, list[int]] = {}
     for key, needed in inputs.items():
         for each in needed:
@@ -87,9 +89,9 @@ def _subject(action: Action) -> Resource | Action:
 
 
 def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Action]]:
-    """Return, for each top-level resource, the resources whose state directly affects its plan.
+    """Map each top-level resource to the resources whose state directly affects which actions it needs.
 
-    The pseudo-actions for `require-all=false` and `clone-min` are included as intermediate vertices.
+    With `require-all=false` or `clone-min`, the dependency goes through a pseudo-action, which also appears in the map.
     """
     found: dict[Resource | Action, set[Resource | Action]] = {}
     for colocation in cluster.colocations:
@@ -109,9 +111,10 @@ def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Ac
 
 
 def _activated(resource: Resource | None, key: str, action: Action | None) -> Resource | Action | None:
-    """Return the top-level resource on one side of an ordering, if that side is a start or promotion.
+    """Return the top-level resource that an ordering's `first` or `then` action starts or promotes.
 
-    If the side is the pseudo-action for `require-all=false` or `clone-min`, return that action. Otherwise return None.
+    If that action is the pseudo-action that implements `require-all=false` or `clone-min`, return the action itself.
+    For any other action, return None.
     """
     if resource is None:
         return action if action is not None and action.required_before else None

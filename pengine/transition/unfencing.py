@@ -18,7 +18,9 @@ def unfence_action(cluster: Cluster, node: Node, optional: bool, reason: str | N
 
 
 def order_unfencing(cluster: Cluster, resource: Resource) -> None:
-    """Order a resource's stop before, and its start after, the unfencing of each allowed node."""
+    """For each node on which a resource may run, order the actions as: stop the resource, unfence the node,
+    start it.
+    """
     allowed = [node for node in cluster.nodes if cluster.entry_exists(resource, node)]
     for node in sorted(allowed, key=lambda node: node.name):
         unfence = unfence_action(cluster, node, True, None)
@@ -45,7 +47,10 @@ def order_unfencing(cluster: Cluster, resource: Resource) -> None:
 
 
 def order_after_unfencing(cluster: Cluster, resource: Resource, node: Node, action: Action, marks: int) -> None:
-    """Order an action after its node's unfencing if needed. Require the unfencing if the node has never had one."""
+    """If a resource needs unfencing, order its action after the unfencing of the node.
+
+    If the node has never been unfenced, also make sure that the unfencing is executed.
+    """
     if not cluster.unfencing:
         return
     if not (resource.is_fence_device or resource.settings.requires == NEEDS_UNFENCING):
@@ -57,9 +62,10 @@ def order_after_unfencing(cluster: Cluster, resource: Resource, node: Node, acti
 
 
 def trigger_unfencing(cluster: Cluster, device: Resource, node: Node, reason: str) -> None:
-    """Unfence a node again because the configuration of a fence device that is active there has changed.
+    """Schedule a node to be unfenced again, because a fence device that runs on it has been reconfigured.
 
-    If that node is unusable, the device will move, so all its allowed nodes are unfenced instead.
+    If the node is unclean or shutting down, the device will move. In that case, unfence every node that may run the
+    device.
     """
     if not (cluster.unfencing and device.is_fence_device and is_unfencing_device(device)):
         return

@@ -42,9 +42,10 @@ def notify_key(resource_id: str, kind: str, task: str) -> str:
 
 
 def find_actions(resource: Resource, key: str, node: Node | None) -> list[Action]:
-    """Return a resource's actions with this key, oldest first, optionally limited to one node.
+    """Return a resource's actions that have this operation key, oldest first.
 
-    As a side effect, matching actions that have no node are assigned to the given node.
+    If `node` is given, return only the actions on that node and those that have no node yet. The latter are assigned to
+    `node`.
     """
     actions = resource.work.actions_by_key.get(key)
     if actions is None:
@@ -75,7 +76,7 @@ def newest_action(resource: Resource, task: str, node: Node | None) -> Action | 
 
 
 def change_task(resource: Resource, action: Action, task: str) -> None:
-    """Change an action's task and update the resource's index of actions."""
+    """Change an action's type (`task`), such as `monitor` to `cancel`, and update the resource's index of actions."""
     resource.work.actions_by_task[action.task].remove(action)
     action.task = task
     insort(resource.work.actions_by_task.setdefault(task, []), action, key=_age)
@@ -233,7 +234,10 @@ def _apply_quorum_policy(cluster: Cluster, action: Action, resource: Resource) -
 
 
 def effective_quorum_policy(cluster: Cluster, resource: Resource) -> str:
-    """Return the no-quorum-policy that applies to a resource. With "demote", also limit its next role."""
+    """Return the `no-quorum-policy` that applies to a resource.
+
+    If quorum is lost and the policy is `demote`, also make sure that the resource's next role is at most Unpromoted.
+    """
     if cluster.quorate:
         return "ignore"
     policy = cluster.quorum_policy
@@ -339,8 +343,8 @@ def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool =
 def can_fence(cluster: Cluster, node: Node, through: tuple[Node, ...] = ()) -> bool:
     """Return whether the cluster is currently able and allowed to fence a node.
 
-    `through` lists the guest nodes already visited on the way to their host. If the status shows guests hosting each
-    other, the real host is unknown and the result is False.
+    For a guest node, the function calls itself for the guest's host, and `through` lists the guests already visited. If
+    the status shows guests that host each other, the real host is unknown and the result is False.
     """
     connection = node.connection
     if node.is_guest and connection is not None and connection.launcher is not None:
@@ -364,9 +368,9 @@ def can_fence(cluster: Cluster, node: Node, through: tuple[Node, ...] = ()) -> b
 
 
 def order_actions(first: Action, then: Action, marks: int) -> bool:
-    """Order the action `first` before `then`, and return whether a new ordering edge was added.
+    """Order the action `first` before the action `then`, with the ordering flags `marks`.
 
-    None is added if, for example, an edge between them already has any of the ordering flags in `marks`.
+    Return False if no ordering was added, for example because an existing one between them has any of these flags.
     """
     if marks == 0 or first is then:
         return False
@@ -456,7 +460,9 @@ def is_ancestor(candidate: Resource, resource: Resource) -> bool:
 
 
 def _order_migration(cluster: Cluster, first: Resource, first_task: str, then: Resource, then_task: str) -> None:
-    """Extend an ordering of starts or stops to the migration actions, in case the resource `then` migrates live."""
+    """Apply an ordering of starts or stops to `migrate_to` and `migrate_from` too, so that it also holds for live
+    migration.
+    """
     if first_task == "start" and then_task == "start":
         marks = ORDERED
         if first.settings.allow_migrate:

@@ -119,7 +119,7 @@ class Action:
 
 
 class Edge:
-    """One end of an ordering: the ordering flags and the action at the other end."""
+    """An ordering between two actions, as stored on one of them. It holds the other action and the ordering flags."""
 
     __slots__ = ("action", "in_graph", "marks", "settled")
 

@@ -95,9 +95,10 @@ def _surplus_offsets(cluster: Cluster, bundle: Resource, definition: BundleDefin
 def _build_surplus_replica(
     cluster: Cluster, bundle: Resource, definition: BundleDefinition, clone: Resource, offset: int
 ) -> None:
-    """Add a surplus replica to a bundle, so that it is stopped after `replicas` was lowered.
+    """Add a replica that may still be running after the bundle's `replicas` setting was lowered, so that it is stopped.
 
-    As part of the bundle, it keeps its orderings, notifications and timeouts.
+    The replica is modelled as part of the bundle, so that the bundle's orderings, notifications and timeouts apply to
+    the stop.
     """
     addresses = _addresses(definition, offset + 1)
     address = addresses[offset] if addresses else None
@@ -179,7 +180,7 @@ def _taken_name(
     inside: ResourceDefinition | None,
     addresses: list[str],
 ) -> str | None:
-    """Return the first id of a bundle's implicit resources that is already in use, or None."""
+    """Check the IDs of the resources that a bundle generates. Return the first that is already in use, or None."""
     names = [f"{bundle.id}-{definition.runtime}-{offset}" for offset in range(definition.replicas)]
     names += [_address_id(bundle, address) for address in addresses[: definition.replicas]]
     if inside is not None:

@@ -9,11 +9,13 @@ if TYPE_CHECKING:
 
 
 class InstanceActions:
-    """The newest action of each clone instance for one task, cached for all orderings that involve the clone.
+    """A cache of the clone instances' actions of one type, such as `start`, used when orderings are applied to the
+    clone.
 
-    `newest` lists the actions regardless of node, and `by_node` groups them by node index. An instance that is a group
-    is represented by the group's own action, on each node where a member has one. `groups` counts the group instances
-    that have the action.
+    `newest` lists the most recently created action of each instance, and `by_node` lists the actions by node index.
+
+    For a cloned group, the group's pseudo-action is listed under every node on which a member has the action. `groups`
+    is the number of group instances that have the action.
     """
 
     __slots__ = ("by_node", "groups", "newest")
@@ -29,10 +31,10 @@ class InstanceActions:
 
 
 class MemberPlaces:
-    """A per-node index of a clone's instances or members.
+    """Records where the instances of a cloned primitive are active or have been probed.
 
-    `active` gives the first one that is active on each node, and `known` holds the nodes on which any of them has been
-    probed.
+    `active` maps each node to the first instance that is active there. `known` holds the nodes on which any instance
+    has been probed.
     """
 
     __slots__ = ("active", "known")

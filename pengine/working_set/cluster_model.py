@@ -68,10 +68,10 @@ __all__ = [
 
 
 class Node:
-    """A node in a scheduler run.
+    """The scheduler's model of a node.
 
-    `index` is its position in every score table. `score` and `mode` are the initial score and probe mode for new table
-    entries.
+    `index` is the node's position in each resource's list of node scores. `score` and `mode` are the score and the
+    resource discovery mode that a resource initially gets for this node.
     """
 
     __slots__ = (
@@ -154,7 +154,9 @@ class Node:
 
     @property
     def may_run_something(self) -> bool:
-        """Whether this remote or guest node has joined, and has not been stopped or fenced since."""
+        """Whether this remote or guest node may be running resources: it has joined, and has not been stopped or fenced
+        since.
+        """
         return self.status_attributes.get("in_ccm", "0") not in ("0", "false")
 
     @property
@@ -179,10 +181,10 @@ class Node:
 
     @property
     def may_be_partitioned(self) -> bool:
-        """Whether the node is offline but not known to be down.
+        """Whether the node is offline but may still be running in another network partition.
 
-        The status section is not persistent, so a newly started controller knows nothing about nodes outside its
-        membership.
+        The status section is not saved to disk, so a newly started controller cannot know whether a node outside its
+        membership is really down.
         """
         return not self.online and (self.unclean or self.status_attributes.get("expected") != "down")
 
@@ -305,7 +307,9 @@ class Resource:
         return resource
 
     def locate(self, node: Node) -> None:
-        """Record in the enclosing clone that this primitive is active or has a pending operation on a node."""
+        """Record that this cloned primitive is active or has a pending operation on `node`, in its clone's per-node
+        index.
+        """
         resource = self
         while resource.parent is not None:
             parent = resource.parent
@@ -324,9 +328,11 @@ class Resource:
         return resource
 
     def count_change(self, *, structure: bool = False) -> None:
-        """Invalidate the cached results for this resource and its ancestors.
+        """Invalidate the cached action flags of this resource and its ancestors, because one of its actions has
+        changed.
 
-        With `structure`, also clear their indexes of instance actions.
+        Set `structure` if the action is new or has a new node or type. The cached lists of instance actions are then
+        cleared too.
         """
         current: Resource | None = self
         while current is not None:
@@ -346,8 +352,9 @@ class Resource:
         return self.children
 
     def role_object(self) -> Resource:
-        """Return the resource whose role counts: the primitive inside if this is a bundle's container, or else this
-        resource.
+        """Return the resource from which to read this resource's role, such as Promoted.
+
+        For a bundle's container, this is the primitive inside the container. Otherwise it is the resource itself.
         """
         parent = self.parent
         if parent is not None and parent.kind == BUNDLE:

@@ -20,9 +20,9 @@ def _index(cluster: Cluster, resource: Resource) -> None:
 
 
 def find_resource(cluster: Cluster, identifier: str) -> Resource | None:
-    """Return the resource that an id in a constraint refers to.
+    """Return the resource that an ID in a constraint refers to.
 
-    If the id is the name of an anonymous clone's instances in the operation history, return the clone.
+    If the ID names the primitive of an anonymous clone, as recorded in the operation history, return the clone.
     """
     resource = cluster.by_id.get(identifier)
     if resource is not None:
@@ -76,7 +76,7 @@ def expand_tags(cluster: Cluster, sets: tuple[SetDefinition, ...]) -> tuple[SetD
 
 
 def set_of(cluster: Cluster, identifier: str, *, role: str | None = None, action: str | None = None) -> SetDefinition:
-    """Convert a resource or tag on one side of a constraint to a resource set."""
+    """Wrap a resource or tag that a constraint names directly in an equivalent resource set."""
     if is_tag(cluster, identifier):
         return SetDefinition(identifier, cluster.state.tags[identifier], sequential="false", role=role, action=action)
     return SetDefinition(identifier, (identifier,), role=role, action=action)

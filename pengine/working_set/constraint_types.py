@@ -15,9 +15,10 @@ if TYPE_CHECKING:
 
 
 class Notification(msgspec.Struct, eq=False):
-    """The pseudo-actions before and after a clone's task, and the notification data for its instances.
+    """The notifications for one clone action, such as start: the pre- and post-notify pseudo-actions, and the data to
+    send.
 
-    Fencing has no pre-notification, so `pre` is None in that case.
+    For a stop caused by fencing there is no pre-notification, so `pre` is None.
     """
 
     task: str
@@ -29,9 +30,9 @@ class Notification(msgspec.Struct, eq=False):
 
 
 class OrderingRequest(msgspec.Struct, eq=False):
-    """An ordering that is resolved into edges once all actions exist.
+    """An ordering that the scheduler applies after all actions have been created.
 
-    Each side is either an action, or a resource and an operation key.
+    Its `first` and `then` sides are each given either as an action, or as a resource and an operation key.
     """
 
     first_resource: Resource | None
@@ -44,7 +45,7 @@ class OrderingRequest(msgspec.Struct, eq=False):
 
 
 class Colocation:
-    """One pair of a colocation constraint: `dependent` is placed relative to `primary`."""
+    """A colocation of two resources: `dependent` (`rsc`) is placed relative to `primary` (`with-rsc`)."""
 
     __slots__ = (
         "dependent",
@@ -81,9 +82,10 @@ class Colocation:
         self.explicit = explicit
 
     def has_influence(self, tested: Resource | None = None) -> bool:
-        """Return whether the dependent's node preferences may influence where the primary is placed.
+        """Return whether the dependent resource's node preferences may influence where the colocation's primary is
+        placed.
 
-        If `tested` is given, that resource is checked instead of the primary.
+        To ask about one member or instance of the primary, pass it as `tested`.
         """
         target = tested if tested is not None else self.primary
         if (
@@ -137,10 +139,10 @@ class FailedOperation(msgspec.Struct, eq=False):
 
 
 class OperationDigests(msgspec.Struct):
-    """The parameter digests of an operation under the current configuration.
+    """The digests of an operation's configured parameters, for comparison with the operation history.
 
-    They are calculated once per operation, resource and node. The first history entry that needs them determines
-    whether there is a restart digest, and which parameters it covers.
+    They are calculated once per operation, resource and node, for the first history entry that is compared. That entry
+    determines whether a restart digest is calculated, and which parameters it covers.
     """
 
     full: str

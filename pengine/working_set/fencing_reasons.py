@@ -11,7 +11,10 @@ def resource_failure_reason(resource: str) -> str:
 
 
 def detailed_fencing_reason(cluster: Cluster, node: Node, reason: str) -> str:
-    """Return a fencing reason extended with the failed operation and its exit reason, if there is one."""
+    """Return the reason for fencing a node.
+
+    If a resource failure is the cause, include the operation and its exit reason.
+    """
     for failed in cluster.failed_operations:
         if failed.node is node and reason == resource_failure_reason(failed.resource_id):
             said = f": {failed.entry.exit_reason}" if failed.entry.exit_reason else ""

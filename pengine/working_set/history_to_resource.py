@@ -69,7 +69,9 @@ def _named_primitive(cluster: Cluster, node: Node, name: str) -> Resource | None
 
 
 def _bundled_instance(node: Node, name: str) -> Resource | None:
-    """Return the anonymous clone instance that runs on the bundle node `node`, if its base name is `name`."""
+    """Return the anonymous clone instance on the bundle node `node`, if its ID without the instance number is
+    `name`.
+    """
     container = node.connection.launcher if node.connection is not None else None
     instance = container.role_object() if container is not None else None
     return instance if instance is not None and instance.anonymous() and instance.base_id == name else None
@@ -102,7 +104,10 @@ def _member(instance: Resource, base: str) -> Resource | None:
 
 
 def _instances_on(clone: Resource, node: Node) -> list[Resource]:
-    """Return the clone's instances whose first location is this node, in instance order."""
+    """Return the clone's instances that are active or pending on `node`, in instance order.
+
+    An instance that is on several nodes counts only for the first of them.
+    """
     there = clone.located.get(node.index, _NO_INSTANCES)
     if len(there) > 1:
         there = [instance for instance in clone.children if instance in there]
@@ -113,8 +118,8 @@ _NO_INSTANCES: list[Resource] = []
 
 
 def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:
-    """Find the first clone instance that is not yet matched to a node, and return its primitive whose base name is
-    `base`.
+    """Return the primitive named `base` in the first clone instance that has not been matched to any node's history
+    yet.
     """
     instances = clone.children
     while clone.occupied < len(instances) and first_location(instances[clone.occupied]) is not None:
@@ -130,9 +135,9 @@ def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:
 
 
 def _choose_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -> Resource | None:
-    """Choose which instance of an anonymous clone a node's operation history belongs to.
+    """Choose which instance of an anonymous clone a node's operation history belongs to, and return its primitive.
 
-    Return that instance's primitive whose base name is `base`.
+    `base` is the ID of the primitive without an instance number.
     """
     chosen: Resource | None = None
     taken = False

@@ -6,7 +6,10 @@ import msgspec
 
 
 class NodeValues(msgspec.Struct):
-    """A node attribute's values by node index. `distinct` is true if no two nodes share a value for any resource."""
+    """The value of one node attribute on each node, listed by node index.
+
+    `distinct` is true if all nodes are known to have different values, as is usual for `#uname`.
+    """
 
     values: list[str | None]
     distinct: bool

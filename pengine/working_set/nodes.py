@@ -66,7 +66,10 @@ def find_node(cluster: Cluster, identifier: str | None, name: str | None) -> Nod
 
 
 def add_attributes(cluster: Cluster, node: Node, block: NameValueBlock, *, overwrite: bool) -> None:
-    """Add attributes to a node. With `overwrite`, as for transient attributes, they replace existing values."""
+    """Add node attributes to a node.
+
+    Existing values are replaced only if `overwrite` is true, as for transient attributes.
+    """
     values = evaluate(block, cluster.context)
     site_was_set = "site-name" in values
     if overwrite:
@@ -86,7 +89,7 @@ def utilization_of(block: NameValueBlock, cluster: Cluster) -> dict[str, int]:
 
 
 def apply_node_health(cluster: Cluster) -> None:
-    """Convert node health scores into location constraints that precede the configured ones."""
+    """Convert node health scores into location constraints, which are applied before the configured constraints."""
     options = cluster.options
     strategy = options.health_strategy
     if strategy == "none":
@@ -168,10 +171,11 @@ def _add_remote_nodes(cluster: Cluster, definition: ResourceDefinition) -> None:
 
 
 def health_state(cluster: Cluster, node: Node) -> int:
-    """Return a node's worst health attribute: negative for red, 0 for yellow, positive for green.
+    """Return the worst state among a node's health attributes: a negative number for red, 0 for yellow, positive for
+    green.
 
-    A numeric value is red if it is at most the red score. It is yellow if it is at most the yellow score, unless yellow
-    and green have the same score.
+    A numeric attribute counts as red if it does not exceed `node-health-red`. Otherwise it counts as yellow if it does
+    not exceed `node-health-yellow`, unless that option equals `node-health-green`.
     """
     if cluster.options.health_strategy == "none":
         return 1
@@ -192,5 +196,8 @@ def health_state(cluster: Cluster, node: Node) -> int:
 
 
 def is_connecting(node: Node) -> bool:
-    """Return whether a member is trying to connect to a remote node. The scheduler already counts it as online."""
+    """Return whether a cluster node is still trying to connect to this remote node.
+
+    The scheduler already treats the remote node as online during the attempt.
+    """
     return node.connection is not None and not node.is_guest and node.connection.found.start_pending

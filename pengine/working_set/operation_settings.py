@@ -55,7 +55,11 @@ def find_operation(
 
 
 def find_action_operation(resource: Resource, key: str, task: str, interval_ms: int) -> OperationDefinition | None:
-    """Return the configured operation for an action, falling back to `migrate` or `notify` where applicable."""
+    """Return the configured operation (`op`) that applies to an action, or None.
+
+    If there is no exact match, `migrate_to` and `migrate_from` use the `migrate` operation, and notifications use the
+    `notify` operation.
+    """
     operation = find_operation(resource, task, interval_ms, True)
     if operation is not None:
         return operation
@@ -76,8 +80,8 @@ def operation_meta(
 ) -> dict[str, str]:
     """Return the meta attributes for an action, with the timeout in milliseconds.
 
-    `operation` is the matching configured operation, if any. Except for fence devices, the result is the same for all
-    nodes and clone instances, so it is cached.
+    `operation` is the action's configured `op`, or None if it has none. The result is cached and shared by all nodes
+    and clone instances, except for fence devices, where it can differ.
     """
     if resource.is_fence_device:
         return _operation_meta(cluster, resource, task, interval_ms, operation, node)

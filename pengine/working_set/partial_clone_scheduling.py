@@ -10,11 +10,11 @@ from collections.abc import Collection, Sequence
 
 
 class PartialClone:
-    """The instances to stop or promote in a clone whose other instances an incremental scheduler run skips.
+    """The instances of a clone that an incremental scheduler run must stop or promote. The other instances are skipped.
 
-    `numbers` gives their instance numbers by node index. `staying` lists the nodes that keep an instance, and `heirs`
-    lists those of them whose instance is to be promoted. `tasks` are the tasks for which the skipped instances would
-    have optional actions.
+    `numbers` maps node indices to the numbers of the affected instances. `staying` lists the nodes that keep their
+    instance, and `heirs` the nodes whose instance is to be promoted. `tasks` names the optional actions, such as
+    `start`, that a full run would create for the skipped instances.
     """
 
     __slots__ = ("heirs", "numbers", "staying", "tasks")
@@ -29,8 +29,9 @@ class PartialClone:
     ) -> None:
         """Determine the instance numbers of the clone instances to stop or promote.
 
-        `leaving` and `staying` are the indices of the nodes that lose and keep an instance. Instances are numbered by
-        `order`, the order in which the nodes' histories are read.
+        `leaving` holds the indices of the nodes whose instance stops, and `staying` those whose instance keeps running.
+        `order` is the sequence in which the scheduler reads the nodes' operation histories, which determines the
+        numbering.
         """
         self.staying = staying
         self.heirs = heirs

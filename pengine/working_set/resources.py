@@ -104,10 +104,10 @@ def build_resource(
     build_bundle: BundleBuilder | None = None,
     twin: Resource | None = None,
 ) -> Resource | None:
-    """Create a resource and its descendants. Return None if the definition is unusable.
+    """Build the scheduler's model of a resource and its descendants. Return None if the definition is unusable.
 
-    `number` is the clone instance that the resource belongs to. `twin` is the equivalent resource in another instance,
-    whose settings are copied instead of being evaluated again.
+    Within a clone, `number` is the instance number, and `twin` may be the same resource in an instance that is already
+    built. Its settings are then copied instead of being evaluated again.
     """
     kind = _KINDS.get(definition.tag)
     if kind is None:
@@ -389,14 +389,15 @@ def _build_departing(cluster: Cluster, clone: Resource, departure: PartialClone)
 
 
 def _is_complete(instance: Resource) -> bool:
-    """Return whether all members of a clone instance were created, so that further instances can copy their
-    settings.
+    """Return whether all configured members of a clone instance were built successfully.
+
+    Only a complete instance can serve as the model from which further instances copy their settings.
     """
     return len(instance.children) == len(instance.definition.children)
 
 
 def _make_anonymous(cluster: Cluster, clone: Resource) -> None:
-    """Make a clone anonymous, because its agent class cannot distinguish instances."""
+    """Treat a clone as `globally-unique=false`, because agents of its class cannot distinguish instances."""
     clone.settings.unique = False
     clone.settings.anonymous_class = True
     clone.meta["globally-unique"] = "true"
@@ -408,7 +409,7 @@ def _make_anonymous(cluster: Cluster, clone: Resource) -> None:
 
 
 def add_instance(cluster: Cluster, clone: Resource, number: int, twin: Resource | None = None) -> Resource | None:
-    """Add an instance to a clone, and mark the instance as removed if it exceeds clone-max.
+    """Add an instance to a clone. An instance beyond `clone-max` is marked as an orphan.
 
     `twin` is an existing instance whose settings are copied (see `build_resource`).
     """
@@ -471,8 +472,9 @@ def _add_default_entries(cluster: Cluster, resource: Resource) -> None:
 
 
 def _add_below(cluster: Cluster, resource: Resource) -> None:
-    """Add any missing nodes to the allowed nodes of a resource and its descendants, unless resource-discovery is
-    exclusive.
+    """Add the nodes that are missing from the score tables of a resource and its descendants.
+
+    Resources with `resource-discovery=exclusive` are skipped.
     """
     if resource.placement.exclusive_discovery:
         return
@@ -533,7 +535,10 @@ def _connection(launcher: str, values: dict[str, str]) -> ResourceDefinition:
 
 
 def connection_operation(name: str, task: str, interval: str, timeout: str) -> OperationDefinition:
-    """Return an operation definition for an implicit resource. An empty `timeout` selects the default."""
+    """Return an operation definition for a resource that the scheduler generates, such as a guest node's connection.
+
+    An empty `timeout` selects the default timeout.
+    """
     attributes = {"name": task, "interval": interval}
     if timeout:
         attributes["timeout"] = timeout

@@ -33,11 +33,13 @@ class Contribution(msgspec.Struct):
 
 
 class NodeChoice(msgspec.Struct):
-    """The rule by which a primitive's node was chosen.
+    """A record of why the scheduler chose a node for a primitive.
 
-    `rule` is "score" (the best node), "present" (the current node won a tie) or "preferred" (the caller's preferred
-    node won a tie). `tied` lists the nodes that shared the top score, best first, each with its number of assigned
-    resources at that point. It is empty if there was no tie.
+    `rule` is "score" if the node ranked best, "present" if the primitive's current node won a tie, or "preferred" if a
+    node requested by the caller won a tie.
+
+    `tied` lists the nodes that shared the top score, best first, each with the number of resources assigned to it so
+    far. It is empty if there was no tie.
     """
 
     node: str
@@ -136,7 +138,7 @@ def ban_from(cluster: Cluster, resource: Resource, indices: list[int], source: s
 
 
 def replace_scores(cluster: Cluster, resource: Resource, scores: list[int], source: str, constraint: str) -> None:
-    """Replace a resource's scores with ones that were computed on a copy, and record the differences."""
+    """Replace all node scores of a resource with `scores`, and record each difference in the log of score changes."""
     old = resource.placement.allowed.scores
     for index, score in enumerate(scores):
         before = old[index]
@@ -147,7 +149,9 @@ def replace_scores(cluster: Cluster, resource: Resource, scores: list[int], sour
 
 
 def record_rollback(cluster: Cluster, resource: Resource, scores: list[int]) -> None:
-    """Record that a resource's scores are rolled back to earlier values, which cancels the changes since then."""
+    """Note in the log of score changes that a resource's node scores are being restored to the earlier values
+    `scores`.
+    """
     if scores == resource.placement.allowed.scores:
         return
     for index, score in enumerate(scores):
@@ -167,7 +171,10 @@ def record_missing_instance(cluster: Cluster, resource: Resource, clone: Resourc
 def add_on_node(
     cluster: Cluster, resource: Resource, node: Node, amount: int, source: str, constraint: str = ""
 ) -> None:
-    """Add to the score of a resource and its descendants on a node. A new entry starts at the node's base score."""
+    """Add `amount` to the score of a resource and its descendants on a node.
+
+    If a resource has no score for that node yet, it starts from the node's default score.
+    """
     for child in resource.children:
         add_on_node(cluster, child, node, amount, source, constraint)
     table = resource.placement.allowed

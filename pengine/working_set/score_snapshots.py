@@ -19,7 +19,10 @@ PROMOTION = "promotion"
 
 
 class ScoreRow(msgspec.Struct):
-    """A resource's scores by node index. A `PROMOTION` row holds one instance's promotion score and node."""
+    """A snapshot of a resource's node scores for `crm_simulate --show-scores`, listed by node index.
+
+    If `function` is `PROMOTION`, it holds one clone instance's promotion score and node instead.
+    """
 
     function: str
     resource: str
@@ -28,7 +31,9 @@ class ScoreRow(msgspec.Struct):
 
 
 def lines_of(rows: Sequence[ScoreRow], nodes: list[Node]) -> Iterator[ScoreLine]:
-    """Yield the individual scores, ordered by row and then by node."""
+    """Yield (function, resource, node, score) for each score in the snapshots `rows`, ordered by snapshot and then by
+    node.
+    """
     for row in rows:
         if row.function == PROMOTION:
             yield row.function, row.resource, row.node, row.scores[0]

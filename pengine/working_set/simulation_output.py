@@ -38,5 +38,5 @@ PrintedText = FreeCapacity | CapacityUse | Notice
 
 
 def record_output(cluster: Cluster, text: PrintedText) -> None:
-    """Record a line for crm_simulate to print at the current position among the scores."""
+    """Record a message that crm_simulate prints after the allocation scores that have been recorded so far."""
     cluster.printed_texts.append((len(cluster.score_rows), text))

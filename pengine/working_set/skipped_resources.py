@@ -21,10 +21,11 @@ configuration.
 
 
 class RankingScores(msgspec.Struct):
-    """The scores that determine a top-level resource's position in the assignment order under a placement strategy.
+    """The scores that determine how early a top-level resource is assigned when `placement-strategy` is set.
 
-    `here` is its score on its current node, and `scores` holds its scores by node index. `follows` is true if they
-    include the scores of a colocation primary, which are -INFINITY on unavailable nodes.
+    `here` is the score on the resource's current node, and `scores` holds the scores by node index. `follows` is true
+    if the scores include those of a resource that it is colocated with. In that case, unavailable nodes score
+    -INFINITY.
     """
 
     here: int
@@ -40,9 +41,10 @@ class RankingScores(msgspec.Struct):
 class CapacityClaim(msgspec.Struct):
     """The node capacity used by a top-level resource that an incremental scheduler run skips.
 
-    Under a placement strategy, this affects other resources. `used` is its utilization by node index. `primary` is the
-    top-level resource that it is colocated with, which is never assigned after it. `load_points` holds the indices of
-    the nodes on which it would wait for the `load_stopped` pseudo-action.
+    When `placement-strategy` is set, this capacity must not be given to other resources. `used` is the utilization by
+    node index. `primary` is the top-level resource that the skipped resource is colocated with, and is assigned first.
+    `load_points` holds the indices of the nodes on which a start of the skipped resource would wait for the
+    `load_stopped` pseudo-action.
     """
 
     standing: RankingScores
@@ -52,7 +54,10 @@ class CapacityClaim(msgspec.Struct):
 
 
 class SkippedResource(msgspec.Struct):
-    """A top-level resource that the run skips. `taken` is the number of its primitives on each node, by index."""
+    """A top-level resource that an incremental scheduler run skips because it needs no actions.
+
+    `taken` maps each node index to the number of the resource's primitives on that node.
+    """
 
     name: str
     place: AssignmentKey
@@ -60,16 +65,19 @@ class SkippedResource(msgspec.Struct):
     claim: CapacityClaim | None = None
 
     def without(self, nodes: Collection[int]) -> SkippedResource:
-        """Return a copy that has no primitives on the nodes with these indices."""
+        """Return a copy of this skipped resource that no longer counts towards the load of the nodes with the given
+        indices.
+        """
         taken = {index: count for index, count in self.taken.items() if index not in nodes}
         return SkippedResource(self.name, self.place, taken, self.claim)
 
 
 class SkippedResources:
-    """The resources that an incremental run skips.
+    """The resources that an incremental scheduler run skips because they need no actions.
 
-    Ties between nodes are broken by resource count or free capacity. A skipped resource must therefore count towards
-    its nodes from the point at which a full run would have assigned it.
+    They still affect placement, because ties between nodes are broken by resource count or free capacity. To get the
+    same result as a full run, each skipped resource is added to its nodes' load at the point where a full run would
+    assign it.
     """
 
     __slots__ = ("_position", "_waiting", "configured", "crowded")
@@ -90,11 +98,16 @@ class SkippedResources:
         return bool(self._waiting)
 
     def assignment_key(self, identifier: str, priority: int, rank: AssignmentKey = ()) -> AssignmentKey:
-        """Return a resource's sort key in the assignment order. Among equals, removed resources come last."""
+        """Return the sort key that determines when a resource is assigned to a node.
+
+        In a tie, orphaned resources come last.
+        """
         return -priority, *rank, self.configured.get(identifier, len(self.configured))
 
     def load_points(self) -> set[int]:
-        """Return the indices of the nodes on which a skipped resource would wait for `load_stopped`."""
+        """Return the indices of the nodes that need a `load_stopped` pseudo-action because of resources that the
+        scheduler skips.
+        """
         return set().union(*{one.claim.load_points for _, one in self._waiting if one.claim is not None})
 
     def rank(self, order: Sequence[int], usable: Sequence[bool]) -> None:
@@ -110,9 +123,10 @@ class SkippedResources:
         self._waiting = sorted(((places[one.name], one) for _, one in self._waiting), key=_place)
 
     def apply_load(self, nodes: list[Node], before: AssignmentKey | None) -> None:
-        """Add skipped resources to the load of their nodes, up to the position `before` in the assignment order.
+        """Add the resources that the scheduler skips to the load of their nodes.
 
-        If `before` is None, add all of them.
+        Only resources that precede the sort key `before` in the assignment order are added. If `before` is None, all
+        are added.
         """
         while self._position < len(self._waiting):
             place, resource = self._waiting[self._position]

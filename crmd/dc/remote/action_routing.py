@@ -213,11 +213,12 @@ class Routes:
         return [request for node in nodes for request in self.mark_down(node, fenced=False)]
 
     def _restrict_to(self, member: str, node: str, reached_by: tuple[str, ...]) -> list[Request]:
-        """Return the fail count updates that restrict a remote node's connection resource to the members that can reach
-        it.
+        """Return fail count updates that keep a remote node's connection resource off the members that could not reach
+        the node.
 
-        Every member has already tried to reach the node. Starting the resource on each in turn could take so long that
-        the node's lease expires and it stops its resources.
+        Every member has already tested whether it can reach the node. Without these updates, the scheduler would try to
+        start the connection on each member in turn. The remote node could then stay disconnected for so long that it
+        stops its own resources.
         """
         joined = (each.member.name for each in self._join.members if self._join.joined(each.member.name))
         requests = [request for other in reached_by for request in self._cib.clear_failures(other, node)]

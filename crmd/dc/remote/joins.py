@@ -34,7 +34,7 @@ JOINS_MS = 500
 
 
 class RemoteJoins:
-    """The joins of remote and guest nodes in one DC term."""
+    """Handles remote and guest nodes that join this DC by reporting their resource state through a cluster member."""
 
     def __init__(self, outbox: DcOutbox, cib: CibView, join: Join, execution: Execution) -> None:
         self._outbox = outbox
@@ -56,14 +56,15 @@ class RemoteJoins:
 
     @property
     def advice(self) -> tuple[str, ...]:
-        """Warnings for the cluster status."""
+        """Cluster status warnings about remote nodes whose connection another member has tried to take over."""
         return tuple(f"{_rival_warning(node, other)}." for node, other in self._rivals.items())
 
     def member_changed(self, member: str, connections: tuple[str, ...], now: Milliseconds) -> None:
-        """Reset the remote nodes that are connected through a member, when that member joins or is lost.
+        """Mark all remote nodes that were connected through `member` as disconnected, because `member` has joined or
+        was lost.
 
-        They are treated as disconnected. The nodes in `connections` are then expected to join again through that
-        member.
+        `connections` lists the remote nodes to which the member is still connected. The DC waits for those to report
+        their state again.
         """
         self._early = [each for each in self._early if each[0] != member]
         for node, session in list(self._routes.sessions.items()):
@@ -83,9 +84,9 @@ class RemoteJoins:
         self.wait_until = Milliseconds(now + JOINS_MS)
 
     def receive(self, member: str, relayed: OfRemote, now: Milliseconds) -> OrderDone | None:
-        """Handle a relayed message from a remote node.
+        """Handle a message from a remote node that `member` has relayed to the DC.
 
-        A reply to an action request is returned for the caller to deliver.
+        If it is the reply to a transition action, return it so that the caller can process it.
         """
         entry = self._join.find(member)
         if entry is None or not self._join.joined(member):

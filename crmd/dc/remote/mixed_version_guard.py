@@ -24,10 +24,10 @@ NOT_YET_USED = (NOT_ALL, TOO_FEW)
 
 
 class FirstUse:
-    """Maintains the flag in the CIB that declares that remote nodes, guests or bundles are in use.
+    """Maintains a CIB flag that shows that the cluster uses remote nodes, guest nodes or bundles.
 
-    The flag must be stored before their first use, so that a member with an older release cannot become DC unaware of
-    them.
+    The flag prevents a node with an older release, which does not support them, from becoming DC. It must therefore be
+    stored before the first of them is started.
     """
 
     def __init__(self, cib: CibView, join: Join) -> None:

@@ -51,7 +51,8 @@ REMOTE_TIMER = Timer(TimerOwner.DC, "remote")
 class _Observation(NamedTuple):
     """A snapshot of a remote node's connection and fencing state.
 
-    The DC compares snapshots, because changes to this state do not trigger a scheduler run by themselves.
+    A change to this state does not trigger a scheduler run automatically. The DC therefore compares successive
+    snapshots and requests a run when they differ.
     """
 
     link: Link
@@ -99,7 +100,10 @@ class RemoteNodes:
     # decisions
 
     def upkeep(self, quorum: Quorum) -> list[Request]:
-        """Return the writes that record whether remote nodes may be used yet. They must precede the scheduler run."""
+        """Return the CIB updates that set or clear the flag showing that the cluster uses remote nodes.
+
+        The updates must be written before the scheduler runs.
+        """
         if requests := self._first_use.upkeep(quorum):
             return requests
         if why := self._first_use.why_not:
@@ -162,10 +166,12 @@ class RemoteNodes:
             self._routes.set_lease_deadline(node, now + emptied_ms(deadtime_ms, self._settings.stop_grace_ms))
 
     def _await_takeover(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
-        """Delay the stops on remote nodes after a loss of quorum, so that a quorate partition can take the nodes over.
+        """After a loss of quorum, delay stopping the resources on remote nodes, so that a quorate partition can take
+        those nodes over.
 
-        This is safe, because that partition starts a remote node's resources elsewhere only after it has connected to
-        the node, has fenced it, or has waited for the node's lease to expire.
+        The delay cannot make a resource run twice. Before the quorate partition starts a remote node's resources
+        elsewhere, it must connect to the node, fence it, or wait until the node has stopped its own resources (lease
+        expiry).
         """
         must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
         if must_stop != self._must_stop:
@@ -178,10 +184,10 @@ class RemoteNodes:
         return transition_filter.without_stops(graph, remotes | bundles)
 
     def check_watched(self, now: Milliseconds) -> None:
-        """Request a scheduler run if the state of a remote node that blocked actions in the last transition has
+        """Request a scheduler run if actions were withheld because of a remote node's state, and that state has since
         changed.
 
-        Called after every event.
+        This is called after every event.
         """
         if not self._watched:
             return
@@ -301,8 +307,10 @@ class RemoteNodes:
             self._set_timer(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """Handle the remote nodes' expired deadlines for reconnection, lease and takeover, and send the pings that are
-        due.
+        """Handle the expired timers of remote nodes, and send the pings that are due.
+
+        The timers limit how long the DC waits for a node to be reconnected, to stop its own resources (lease expiry),
+        or to be taken over by another partition.
         """
         self._timer_at = None
         for node, session in list(self._routes.sessions.items()):

@@ -81,9 +81,10 @@ class Reachability:
         self.next_ping[node] = min(deadline, self.next_ping.get(node, deadline))
 
     def send_due(self, now: Milliseconds) -> None:
-        """Ask members to ping the remote nodes whose ping is due.
+        """Ask cluster members to ping each remote node whose ping is due.
 
-        The members that failed to connect to a node ping it. If there are none, the members take turns.
+        A remote node is pinged by the members that previously failed to connect to it. If no member has failed, the
+        members take turns.
         """
         remotes, members, excluded = self._cib.remote_nodes(), capable_members(self._join), self.excluded_members()
         for node in [node for node, at in self.next_ping.items() if at <= now]:

@@ -56,7 +56,7 @@ class NoAnswer:
 
 @dataclass(frozen=True)
 class Refused:
-    """The node rejected a member's connection."""
+    """Event: a remote node rejected a cluster member's connection attempt."""
 
     reason: str
 
@@ -137,9 +137,10 @@ class Session:
                 return fresh
 
     def expecting(self, member: str) -> Session:
-        """Return a copy of the session that expects the remote node to join through `member`.
+        """Return a copy of this connection state in which the remote node is expected to join through `member`.
 
-        The lease deadline is cleared, because that member may renew the node's lease.
+        The DC's deadline for the node to stop its own resources (the lease) is cleared, because a new connection can
+        extend it.
         """
         return replace(self, joining_through=self.joining_through | {member}, lease_deadline=None)
 

@@ -26,7 +26,7 @@ class Kind(Enum):
 
 
 class Presence(Enum):
-    """What the status section records about a node."""
+    """The state of a remote, guest or bundle node according to the CIB status section."""
 
     NEVER_SEEN = auto()
     UP = auto()
@@ -126,13 +126,18 @@ class Facts(NamedTuple):
 
     @property
     def may_retry(self) -> bool:
-        """Whether a last attempt to reach the node is in progress, or can begin."""
+        """Whether the cluster is making, or may still make, one last attempt to reach the remote node before fencing
+        it.
+        """
         link = self.session.link
         return link is Link.RETRYING or (self.has_excluded_members and RetryStarted in TRANSITIONS[link])
 
     @property
     def is_new(self) -> bool:
-        """Whether this remote node was never seen and, because `startup-fencing` is on, may be running resources."""
+        """Whether the cluster has never seen this remote node and `startup-fencing` is enabled.
+
+        The DC must then assume that the node may be running resources.
+        """
         return self.presence is Presence.NEVER_SEEN and self.kind is Kind.REMOTE and self.startup_fencing
 
 
@@ -188,7 +193,7 @@ BLOCKED: dict[State, Block] = {
 
 
 class History(NamedTuple):
-    """The resources in a node's recorded history."""
+    """The resources that have an operation history on a remote node, according to the CIB."""
 
     recorded: frozenset[str] = frozenset()
     active: frozenset[str] = frozenset()
@@ -208,7 +213,7 @@ ALL_RESOURCES = AllResources()
 
 
 class Restriction(NamedTuple):
-    """The actions that are blocked because of one node."""
+    """The transition actions that the DC must withhold because of one remote node's state."""
 
     blocked: Block
     resources: frozenset[str] | AllResources = frozenset()

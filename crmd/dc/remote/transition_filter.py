@@ -15,7 +15,7 @@ from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph
 
 
 def connection_of(action: Action) -> str | None:
-    """Return the name of the node if the action is an operation of a connection resource."""
+    """If the action is an operation on a remote node's connection resource, return the name of that remote node."""
     resource = action.resource
     if resource is None or action.kind != RSC_OP:
         return None
@@ -34,17 +34,18 @@ def connected_by(graph: Graph) -> set[str]:
 
 
 def changes_connections(graph: Graph) -> bool:
-    """Return whether a transition graph can change on which member a remote connection is known to be active.
+    """Return whether a transition graph can change the recorded location of a remote node's connection resource.
 
-    A probe counts: after an interrupted move, the scheduler plans the recovery only once it has the probe's result.
+    Probes of connection resources are included. After an interrupted move, the scheduler needs the probe results before
+    it can plan the recovery.
     """
     return any(connection_of(action) and not interval_ms(action) for action in _actions(graph))
 
 
 def activates_in_container(graph: Graph) -> bool:
-    """Return whether a transition graph starts or promotes a promotable instance inside a container.
+    """Return whether a transition graph starts or promotes an instance of a promotable resource inside a container.
 
-    Bundle replicas that moved to another host wait for such an action.
+    If so, bundle replicas that have moved to another host are started only afterwards.
     """
     activating = (action for action in _actions(graph) if action.task in ("start", "promote"))
     return any(meta(action, "physical_host") and meta(action, "promoted_max") for action in activating)
@@ -56,7 +57,10 @@ def fenced_by(graph: Graph) -> set[str]:
 
 
 def maintenance_changes(graph: Graph) -> list[tuple[str, str]]:
-    """Return the nodes that enter maintenance ("1") or leave it ("0")."""
+    """Return the nodes whose maintenance mode a transition graph changes.
+
+    Each has the value "1" if it enters maintenance, or "0" if it leaves.
+    """
     return [change for action in _actions(graph) for change in action.maintenance or ()]
 
 
@@ -85,10 +89,11 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
 def _blocked_starts(
     graph: Graph, restrictions: Mapping[str, Restriction], nodes: Collection[str], cluster_size: int
 ) -> set[int]:
-    """Return the ids of the starts and promotions that must wait for the remote nodes in `nodes`.
+    """Return the ids of the start and promote actions that must be withheld because of the state of the remote nodes in
+    `nodes`.
 
-    Actions that are needed to connect to one of those nodes are exempt. Connections to guest and bundle nodes get no
-    exemption, because they do not reveal where a container is already running.
+    Actions that are needed to connect to one of those nodes are allowed. This exception does not cover guest and bundle
+    nodes, because connecting to them does not reveal whether their container already runs elsewhere.
     """
     needed = _with_inputs(graph, (each for each in _connects(graph, nodes) if not meta(each, "container")))
     sets = {restrictions[node].resources for node in nodes}
@@ -100,10 +105,12 @@ def _blocked_starts(
 
 
 def _blocked_migration_checks(graph: Graph, nodes: set[str]) -> set[int]:
-    """Return the ids of the stops and probes that must wait because a resource may still be migrating from `nodes`.
+    """Return the ids of the stop and probe actions to withhold while a resource may still be live-migrating from one of
+    `nodes`.
 
-    The resource could arrive just after such a stop or probe. The stops that only prepare for these actions wait too. A
-    probe that is needed to connect to one of `nodes` is allowed, because that node could otherwise never join.
+    Such an action would record the resource as stopped, although it could arrive a moment later. Other stops that are
+    only prerequisites of these actions are withheld too. A probe is allowed if it is needed to connect to one of
+    `nodes`, because that node could otherwise never join.
     """
     checks = [action for action in _actions(graph) if not nodes.isdisjoint(action.migration_sources)]
     if not checks:
@@ -114,7 +121,10 @@ def _blocked_migration_checks(graph: Graph, nodes: set[str]) -> set[int]:
 
 
 def without_stops(graph: Graph, nodes: Collection[str]) -> Graph:
-    """Return the graph without stops and demotions on these nodes, except those that a stop elsewhere waits for."""
+    """Return the transition graph without the stop and demote actions on `nodes`.
+
+    An action is kept if a stop on another node depends on it.
+    """
     stops = _deactivations(graph)
     there = {each.id for each in stops if each.node_name in nodes or connection_of(each) in nodes}
     return _without(graph, there - _with_inputs(graph, (each for each in stops if each.id not in there)))

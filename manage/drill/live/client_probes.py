@@ -78,10 +78,10 @@ class ProbePlan(Struct, frozen=True):
 def plan_probes(
     document: Document, services: Sequence[Service], commands: Sequence[str], first: Collection[str] = ()
 ) -> ProbePlan:
-    """Derive the client probes from the configuration and the user's commands, without any I/O.
+    """Return the checks (client probes) that test each service from a client's point of view during a live drill.
 
-    Each command has the form `COMMAND` or `SERVICE=COMMAND`. The services in `first` have priority if there are too
-    many probes.
+    The probes are derived from the configuration and from the user's `commands`, without any I/O. Each command has the
+    form `COMMAND` or `SERVICE=COMMAND`. If there are too many probes, the services in `first` have priority.
     """
     names = {each.name for each in services}
     given = [
@@ -201,7 +201,11 @@ def _connect(address: str, port: int) -> str:
 
 
 def _connect_to_any(question: ClientProbe) -> str:
-    """Try all addresses at once, so that the timeout of a moving replica is not measured as downtime."""
+    """Check whether any address of a service accepts a TCP connection.
+
+    The addresses are tried in parallel. Otherwise, waiting for one bundle replica that is being moved would be measured
+    as downtime.
+    """
     pool = ThreadPoolExecutor(_REPLICAS_MAX)
     attempts = [pool.submit(_connect, each, question.port) for each in (question.address, *question.alternatives)]
     pool.shutdown(wait=False)

@@ -71,7 +71,7 @@ def reject_concurrent_drill(document: Document) -> None:
 
 
 def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
-    """Return why this kind of drill is never possible for the node, or an empty string."""
+    """Return why this kind of drill cannot be run on the node at all, or an empty string if the drill is supported."""
     if node in bundle_nodes(document):
         return f"{node} is a replica of a bundle. Name the host of its container instead"
     if kind != "move" and node not in voters(document):
@@ -84,9 +84,9 @@ def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
 def readiness(
     document: Document, state: ClusterState, evidence: Evidence, test: FencingTest | None, mark: DrillMark
 ) -> Readiness:
-    """Run the preflight checks of a drill.
+    """Check whether the cluster is ready for a live drill. Raises Failure.
 
-    `test` is a fencing test from the last hour, or None if there are no devices. Raises Failure.
+    `test` is the result of a fence device test from the last hour, or None if there are no fence devices.
     """
     reject_concurrent_drill(document)
     present = Forecaster(document, evidence, mark.began)

@@ -27,7 +27,11 @@ class ReplicationWatch:
         return bool(self._verified or self._histories)
 
     def observe(self, replicas: Sequence[Replica]) -> tuple[str, ...]:
-        """Record changes of the primary, and describe the instances that are not known to be in sync."""
+        """Check the current state of the database replicas, and return a description of each that is not known to be in
+        sync.
+
+        If a new primary has not replicated from the previous one, add a warning about data loss to `losses`.
+        """
         waiting = []
         for each in replicas:
             name, place = each.instance.resource, each.instance.place

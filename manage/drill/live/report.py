@@ -163,9 +163,9 @@ def report(
 
 
 def _recorded_faults(incidents: Iterable[Incident], kind: Kind) -> Iterator[str]:
-    """Yield the faults in the recorded incidents that the drill's own status polling can miss.
+    """Yield the problems that the incident history shows for the period of the drill.
 
-    An example is a node that hangs during its stop and is not fenced.
+    The drill's own status polling can miss some problems, such as a node that hangs while it stops and is not fenced.
     """
     faults: set[str] = {Code.OPERATION_FAILED, Code.MULTIPLY_ACTIVE, Code.QUORUM_LOST}
     if kind != "reset":
@@ -253,8 +253,8 @@ def _timeline(steps: Iterable[Step]) -> list[str]:
 def _downtimes(told: Report, row: ServiceRow) -> list[str]:
     """Return a service's formatted downtime for the failover and for the failback.
 
-    The downtime that a client probe measured takes precedence over the cluster's figure, unless a standby instance may
-    have answered the probe while there was no primary.
+    The downtime measured by a client probe is normally used. The downtime recorded by the cluster is used instead if a
+    standby may have answered the probe while there was no primary.
     """
     asked = [each for each in told.clients if each.service == row.service and not each.is_any_replica]
     figures = []

@@ -172,7 +172,10 @@ class Drill:
             time.sleep(max(REPLICATION_S if has_checked else POLL_S, POLL_BACKOFF_FACTOR * looked_s))
 
     def _observe(self, clients: ProbeRunner) -> tuple[Observation | None, float]:
-        """Return a snapshot of the cluster, or None if the query fails, and the CPU time spent on it."""
+        """Query the cluster's state and return (observation, CPU time used).
+
+        The observation is None if the query fails.
+        """
         try:
             client = self._backend.client()
             is_idle = _is_idle(client)
@@ -278,7 +281,7 @@ class Drill:
 
 
 def _is_idle(client: Client) -> bool:
-    """Ask the DC whether it is idle. The local node's copy of that state may predate the last change."""
+    """Ask the DC whether the cluster is idle. The local node's information about this may be out of date."""
     try:
         client.wait_idle(500)
     except ClientError as error:

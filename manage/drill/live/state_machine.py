@@ -76,8 +76,8 @@ class Observation(Struct, frozen=True, kw_only=True):
 class DrillStateMachine:
     """Tracks the progress of a live drill and decides its next actions.
 
-    The target node is taken out of service at most once, and only while the CIB contains the record that is needed to
-    roll the drill back.
+    The drill takes the target node out of service at most once. It does so only while the drill is recorded in the CIB,
+    because a rollback depends on that record.
     """
 
     def __init__(self, mark: DrillMark, foretold_ms: int, now: int) -> None:
@@ -107,7 +107,10 @@ class DrillStateMachine:
         self._begin_rollback(now)
 
     def step(self, sight: Observation | None, now: int) -> list[Act]:
-        """Process a snapshot and return the actions to perform. `sight` is None if the controller does not respond."""
+        """Advance the drill using the latest observation of the cluster, and return the actions to perform.
+
+        `sight` is the observation, or None if the controller did not respond.
+        """
         if sight is None:
             self._calm_since = None
             if now - self._seen_at >= CONTROLLER_TIMEOUT_MS:

@@ -28,10 +28,10 @@ _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 
 
 class Counterpart(Struct):
-    """The agent and parameters that replace an rgmanager resource.
+    """The resource agent and parameters that replace an rgmanager resource.
 
-    `claim` identifies what the resource controls, such as an IP address, and is used to detect two services that
-    control the same thing.
+    `claim` identifies the object that the resource manages, such as an IP address. The importer compares these values
+    to detect conflicts between services.
     """
 
     agent: str

@@ -28,10 +28,10 @@ class Domain(Struct, frozen=True):
         return is_ranked or (not self.is_restricted and 0 < len(self.ranks) < node_count)
 
     def scores(self, resource_count: int) -> dict[str, int]:
-        """Return each node's location score for a service in this failover domain.
+        """Return each node's location score for a service in this rgmanager failover domain.
 
-        The score for being in the domain always outweighs stickiness. The extra score for a higher rank outweighs
-        stickiness only if failback is enabled.
+        The scores are high enough to move the service into the domain despite its stickiness. They move it to a more
+        preferred node within the domain only if failback is enabled.
         """
         pull = max(_PULL, STICKINESS * (resource_count + 1))
         if self.is_restricted and not any(self.ranks.values()):

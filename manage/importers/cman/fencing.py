@@ -51,7 +51,10 @@ class _DeviceEntry(Struct):
 
 
 class _Device(Struct):
-    """A stonith resource, shared by all nodes whose device entries differ only in the plug."""
+    """A stonith resource to be created.
+
+    Nodes share one resource if their `<device>` entries differ only in the plug.
+    """
 
     name: str
     agent: str
@@ -134,9 +137,10 @@ def _note_daemon_options(tag: Tag, builder: ProposalBuilder) -> None:
 
 
 def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> list[_DeviceEntry]:
-    """Return the device entries of a fence method, or none if the method is manual.
+    """Return the `<device>` entries of a cman fence method. The result is empty for manual fencing.
 
-    An off/on pair becomes one reboot, because a fencing level switches all its devices off before switching any on.
+    Separate off and on entries for a device are combined into one reboot. This is equivalent, because a fencing level
+    switches all its devices off before switching any on.
     """
     method.mark_handled("name")
     uses = [_use(tag, known) for tag in method.below("device")]

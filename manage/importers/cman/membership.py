@@ -10,9 +10,10 @@ from manage.importers.proposal_builder import ProposalBuilder
 
 
 def node_names(cluster: Tag, members: Sequence[str]) -> dict[str, str]:
-    """Map each lower-case node name in the file to its name in this cluster. Raises NotImported.
+    """Map each node name in cluster.conf, in lower case, to the node's name in this cluster. Raises NotImported.
 
-    Nodes that have not been migrated yet are accepted if every current member appears in the file.
+    The file may list nodes that have not been migrated to this cluster yet, but only if it also lists every current
+    member.
     """
     tags = by_name(cluster.below("clusternodes", "clusternode"))
     for name, tag in tags.items():
@@ -37,7 +38,10 @@ def _short(name: str) -> str:
 
 
 def note_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[str], builder: ProposalBuilder) -> None:
-    """Add preview notes for the membership settings, which have no equivalent in the CIB."""
+    """Add notes about cman's membership settings to the import preview.
+
+    These settings have no equivalent in the CIB.
+    """
     cluster.mark_handled("name", "alias", "config_version")
     for tag in cluster.below("clusternodes", "clusternode"):
         here = nodes[tag.needed("name").lower()]

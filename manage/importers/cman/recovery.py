@@ -19,7 +19,11 @@ rgmanager banned no node, so the ban must expire. It lasts longer with failback,
 
 
 class Recovery(Struct, frozen=True):
-    """A converted recovery policy: the group's meta attributes, and the operation that gets `on-fail=stop`."""
+    """The equivalent of an rgmanager recovery policy.
+
+    `meta` holds the meta attributes for the service's group. `stops_after` names the operation to configure with
+    `on-fail=stop`.
+    """
 
     meta: dict[str, str] = field(default_factory=dict)
     stops_after: str = ""
@@ -106,7 +110,10 @@ def _limit(restarts: int, expiry_s: int) -> dict[str, str]:
 def operations_of(
     resource: Resource, found: Counterpart, recovery: Recovery, builder: ProposalBuilder, role: str
 ) -> str:
-    """Return the `op` clauses of a primitive. `role` is appended to the monitor."""
+    """Return the `op` clauses, in crm syntax, for an imported resource.
+
+    The text `role` is appended to the monitor clause.
+    """
     timeouts = {"start": found.timeout_s, "stop": found.timeout_s, "monitor": _MONITOR_TIMEOUT_S}
     interval_s = found.interval_s
     is_enforced = resource.use.flag("__enforce_timeouts")

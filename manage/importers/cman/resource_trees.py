@@ -57,7 +57,10 @@ class Resource:
         return self.parent is not None and (self.parent.tag.name == kind or self.parent.is_below(kind))
 
     def inherited(self, *names: str) -> str:
-        """Return the first of the named attributes that is set on the resource or its nearest ancestor."""
+        """Return the value of an attribute, given its alternative names.
+
+        If the resource does not set it, search its ancestors.
+        """
         own = next((self.tag.text(name) for name in names if name in self.tag.values), "")
         return own or (self.parent.inherited(*names) if self.parent else "")
 

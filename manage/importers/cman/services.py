@@ -78,7 +78,11 @@ def convert_services(
 
 
 def _keep_unsafe_services_stopped(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
-    """Import a service as stopped if it could corrupt data without fencing, or if it used the drbd init script."""
+    """Mark the services that are unsafe to start, so that they are imported as stopped.
+
+    A service is unsafe if fencing is disabled and it could corrupt its data, or if it relied on the drbd init script,
+    which is not imported.
+    """
     has_drbd = any(member.resource.tag.name == "drbd" for service in services for member in service.members)
     for service in services:
         for member in [each for each in service.members if has_drbd and each.counterpart.agent == "service:drbd"]:
@@ -138,7 +142,7 @@ def _have_disjoint_domains(one: _Service, two: _Service) -> bool:
 
 
 def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member]]]:
-    """Map each thing that a resource controls, such as an IP address or a mount, to the services that use it.
+    """Map each IP address, mount or similar object to the rgmanager services that use it.
 
     Raises NotImported if two services would conflict.
     """
@@ -160,7 +164,9 @@ def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member
 
 
 def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
-    """Yield the earlier members of a service that may provide a mount's device or mount point."""
+    """Yield the resources that start before a mount in its rgmanager service and may provide its device or
+    mount point.
+    """
     above = [str(each) for each in PurePosixPath(mount.counterpart.parameters["directory"]).parents]
     for each in service.members[: service.members.index(mount)]:
         kind = each.resource.tag.name
@@ -173,11 +179,10 @@ def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
 
 
 def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: ProposalBuilder) -> set[str]:
-    """Decide which shared filesystems become clones instead of group members, and return their identifying `claim`
-    keys.
+    """Return the keys of the shared filesystems that are imported as clones instead of group members.
 
-    A clone starts before the services that use it, so a mount that depends on another resource of its service stays in
-    the group if possible.
+    A filesystem that depends on another resource of its service stays in the group if possible. As a clone, it would be
+    mounted before that resource starts.
     """
     mounts = [its[0][1] for its in holders.values() if its[0][1].counterpart.is_shared]
     cloned: set[str] = set()
@@ -236,7 +241,10 @@ class _Clones:
                 self._locks = next((each.get("id", "") for each in element.iterancestors("clone")), "")
 
     def add_dependencies(self, member: _Member, service: _Service) -> bool:
-        """Make a service depend on the clones that a member needs. Return whether the member itself became a clone."""
+        """Make an imported service depend on the clones, such as DLM or DRBD, that its resource `member` needs.
+
+        Return whether `member` was itself converted to a clone.
+        """
         found, kind = member.counterpart, member.resource.tag.name
         if kind == "drbd":
             _note_drbd_order(member, service, self._builder)
@@ -359,8 +367,8 @@ def _keep_on(resource: str, nodes: list[str], options: str, builder: ProposalBui
 def _order_subtrees(members: list[_Member], builder: ProposalBuilder) -> None:
     """Add order constraints that preserve rgmanager's start order between the subtrees of a service.
 
-    A subtree is restarted when an earlier resource of its parent restarts. Restarting the subtree does not affect
-    resources outside it.
+    If a resource in the parent tree restarts, the subtrees that start after it are restarted too. Restarting a subtree
+    does not affect resources outside it.
     """
     latest: dict[Resource, _Member] = {}
     for before, member in pairwise(members):

@@ -17,7 +17,10 @@ _CRM_KEYWORDS = ("meta", "params", "op", "rule", "utilization", "attributes", "o
 
 
 class Tag:
-    """A cluster.conf element that records which attributes were read. Empty attributes, common in luci, are ignored."""
+    """A cluster.conf element that tracks which attributes the importer has read, so that the rest can be reported.
+
+    Empty attributes are ignored. The luci web interface often writes them.
+    """
 
     def __init__(self, element: Element, file: str) -> None:
         self.name = tag_of(element)
@@ -34,13 +37,16 @@ class Tag:
         return NotImported((self.place, f"<{self.name}>: {text}"))
 
     def below(self, *path: str) -> list[Tag]:
-        """Return the descendants at a path of tag names, marking the intermediate elements as used."""
+        """Return the descendants at a path of tag names.
+
+        The elements along the path are not reported as unconverted.
+        """
         self.is_used = True
         found = [child for child in self.children if child.name == path[0]]
         return [tag for child in found for tag in child.below(*path[1:])] if path[1:] else found
 
     def text(self, name: str, default: str = "") -> str:
-        """Return an attribute's value and mark it as converted."""
+        """Return an attribute's value, and record that the importer has used it."""
         self.is_used = True
         self._read.add(name)
         value = self.values.get(name, default)
@@ -80,14 +86,20 @@ class Tag:
         return sum(int(count) * _SECONDS[unit] for count, unit in _SPAN.findall(value))
 
     def mark_handled(self, *names: str) -> None:
-        """Mark the named attributes, or by default the whole element, as handled so that they are not reported."""
+        """Exclude the named attributes from the list of unconverted settings.
+
+        Without names, exclude the whole element.
+        """
         self.is_used = True
         self._read.update(names or self.values)
         for child in () if names else self.children:
             child.mark_handled()
 
     def unconverted(self) -> Iterator[PreviewNote]:
-        """Yield a note for each unread element or attribute. Values are omitted because they may be passwords."""
+        """Yield a note for the import preview about each element or attribute that the importer did not use.
+
+        The notes omit attribute values, which may be passwords.
+        """
         if not self.is_used:
             if self.values or self.children:
                 named = f' name="{self.values["name"]}"' if "name" in self.values else ""
@@ -100,10 +112,10 @@ class Tag:
 
 
 def new_builder(node_names: Iterable[str], local_nodes: Iterable[str]) -> ProposalBuilder:
-    """Create the builder for a cluster.conf import.
+    """Create the `ProposalBuilder` that collects the results of a cluster.conf import.
 
-    Its generated IDs avoid only node names and crm keywords, and not the IDs in the CIB. The same file therefore always
-    produces the same IDs, and a second import is rejected as a conflict.
+    Generated IDs never equal a node name or crm keyword, but they deliberately ignore the IDs in the CIB. The same file
+    therefore always produces the same IDs, so importing it twice fails with an ID conflict.
     """
     return ProposalBuilder(_to_id, (*node_names, *_CRM_KEYWORDS), local_nodes)
 

@@ -19,9 +19,10 @@ ANY_NODE = ""
 def settings_by_node(
     sources: Sequence[Source], nodes: Sequence[str], remarks: list[PreviewNote]
 ) -> dict[str, Settings]:
-    """Return each node's keepalived settings. Raises NotImported.
+    """Parse the keepalived.conf files and return the settings of each node. Raises NotImported.
 
-    A single file applies to all nodes. With several files, a node without one is assumed not to have run keepalived.
+    A single file applies to all nodes. If there are several files, a node that has no file is assumed not to have run
+    keepalived.
     """
     nodes = nodes or [source.node for source in sources if source.node] or [ANY_NODE]
     if len(sources) > len(nodes):
@@ -47,12 +48,16 @@ def _read(source: Source, config_id: str, remarks: list[PreviewNote]) -> Setting
 
 
 def short_name(node: str) -> str:
-    """Return a node name without its domain, as used in `@` conditions."""
+    """Return a node name without its domain, as used in the conditional `@NAME` lines of keepalived.conf."""
     return node.partition(".")[0]
 
 
 def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[PreviewNote]) -> dict[str, Source]:
-    """Assign files to nodes by `NODE=FILE`, then by a node name in the path or router_id, and finally by order."""
+    """Determine which node each keepalived.conf belongs to.
+
+    An explicit `NODE=FILE` argument is used first, then a node name in the file's path or router_id. The remaining
+    files are assigned to the remaining nodes in order.
+    """
     owners: dict[str, Source] = {}
     for source in (each for each in sources if each.node):
         node = next((each for each in nodes if source.node in (each, short_name(each))), None)

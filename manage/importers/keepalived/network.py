@@ -82,7 +82,10 @@ def _network(statement: Statement, word: str) -> str:
 
 
 def route(statement: Statement) -> str:
-    """Convert a route for the `routing` agent, normalising `gw`, `or` and the position of the destination."""
+    """Convert a keepalived route to the syntax of the `routing` agent.
+
+    The keywords `gw` and `or`, and the position of the destination, are normalised.
+    """
     words = _without_tracking_options(statement)
     begin = [word for word in (*_VERBS, "inet6") if word in words]
     rest = iter(word for word in words if word not in (*_VERBS, "inet", "inet6"))

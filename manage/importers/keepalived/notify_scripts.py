@@ -51,7 +51,11 @@ def is_wanted(service: Service) -> bool:
 
 
 def marker(service: Service, group: str, objects: ResourceBuilder) -> str:
-    """Add a Dummy resource whose state file shows that the node has all the service's addresses. Return its ID."""
+    """Add a Dummy resource to a service's group, and return its ID.
+
+    The Dummy's state file exists only on the node that has all the service's virtual IPs. The notify wrapper uses it to
+    detect that state.
+    """
     parameters = {node: {"state": _marker(group)} for node in service.nodes}
     return objects.primitive(f"master-{group}", "Dummy", parameters, operations(10))
 
@@ -59,7 +63,8 @@ def marker(service: Service, group: str, objects: ResourceBuilder) -> str:
 def alert(service: Service, group: str, members: Sequence[str], placement: Placement, objects: ResourceBuilder) -> None:
     """Add a cluster alert that runs a service's keepalived notify scripts, with its wrapper program and sudoers file.
 
-    `members` lists the group's resources up to the Dummy resource that shows that all virtual IPs are up.
+    `members` lists resources of the service's group in start order. The alert reacts when the last of them starts,
+    which means that all virtual IPs are up, and when the first stops.
     """
     path = f"{HOME}/notify-{group}"
     objects.lines.append(f"alert {objects.new_id(f'notify-{group}')} {path} meta timeout=300s select resources")
@@ -115,7 +120,10 @@ def _scripts(service: Service, node: str) -> list[tuple[tuple[str, str], int, di
 
 
 def _by_node(texts: Mapping[str, str]) -> str:
-    """Return shell code that runs each node's own snippet. Nodes that join later use the first node's."""
+    """Combine per-node shell snippets into one script that runs the snippet for the local node.
+
+    A node that is added to the cluster later runs the snippet of the first node.
+    """
     usual = next(iter(texts.values()))
     names = {node: shlex.quote(short_name(node)) for node, text in texts.items() if text != usual}
     own = "".join(f"{name} | {name}.*)\n{texts[node]};;\n" for node, name in names.items())

@@ -73,9 +73,10 @@ class Placement:
             objects.note(Verdict.SAME, None, text)
 
     def _tracked(self, service: Service, node: str) -> list[tuple[_Key, Tracked]]:
-        """Return a service's tracked checks on a node, without duplicates.
+        """Return the keepalived health checks that a service tracks on a node, without duplicates.
 
-        A sync group uses the first weight given for a check, and requires every check that any instance requires.
+        If several VRRP instances of a sync group track the same check, the first weight is used. A check that is
+        mandatory for any instance is mandatory for the service.
         """
         found: dict[tuple[_Key, bool], Tracked] = {}
         for instance in service.instances_on(node):
@@ -186,11 +187,10 @@ class Placement:
     def _preemption_rules(
         self, service: Service, key: _Key, by_node: dict[str, Tracked], stays: int
     ) -> list[tuple[str, str]]:
-        """Return a location rule, if needed, that moves a service off a `nopreempt` node when a health check fails
-        there.
+        """Return the location rules that move a service off a `nopreempt` node when a health check fails there.
 
-        The rule cancels stickiness. It is needed if the failure lowers that node's VRRP priority below the priority of
-        a node that preempts.
+        In keepalived, the failure lowers the node's VRRP priority, so that a node with preemption enabled may take
+        over. If that would happen, return one rule that cancels the service's stickiness. Otherwise return no rules.
         """
         best = _best(service)
         others = [_effective(service, node) for node in service.nodes if _preempts(service, node)]
@@ -202,7 +202,7 @@ class Placement:
         return [(str(-stays), f"#uname eq {quote(best)} and {self._attributes[key]} eq {int(each.reverse)}")]
 
     def _prefer(self, service: Service, group: str) -> int:
-        """Add location constraints for the nodes' priorities, and return the lowest score."""
+        """Add location constraints that reproduce the nodes' VRRP priorities, and return the lowest score used."""
         objects = self._objects
         priorities = {node: service.instances_on(node)[0].priority for node in service.nodes}
         least, delay_s = min(priorities.values()), _delay_s(service)
@@ -279,9 +279,9 @@ def _is_owner(service: Service, node: str) -> bool:
 
 
 def _owner_priority(service: Service) -> int:
-    """Return the priority to give the VRRP address owner, which always wins in keepalived.
+    """Return the priority to use for the VRRP address owner (priority 255), which always becomes master in keepalived.
 
-    It is high enough that no other node can reach it through the weights of health checks.
+    The result is higher than any priority that another node can reach through the weights of its health checks.
     """
     return max([OWNER, *(_effective(service, node) + 1 for node in service.nodes if not _is_owner(service, node))])
 

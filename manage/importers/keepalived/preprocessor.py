@@ -124,9 +124,9 @@ class Reader:
             yield Line(place, text)
 
     def _substitute(self, place: Place, text: str) -> str:
-        """Substitute parameters once.
+        """Replace the `$NAME` parameters in a keepalived.conf line with their values, in a single pass.
 
-        The resulting lines are expanded in turn, since they may define more parameters.
+        The caller must preprocess the result again, because it may define further parameters.
         """
 
         def value(found: re.Match[str]) -> str:
@@ -201,7 +201,7 @@ def _choices(place: Place, pattern: str) -> list[str]:
 
 
 def _rounds(place: Place, kind: str, inside: str) -> Iterator[dict[str, str]]:
-    """Yield the parameter values for each iteration of ~SEQ or ~LST."""
+    """Yield the values of the loop variables for each iteration of keepalived's `~SEQ` or `~LST` directive."""
     if kind == "LST":
         sets = re.findall(r"\{([^}]*)\}", inside) if "{" in inside else inside.split(",")
         names, *rows = [[word.strip() for word in each.split(",")] for each in sets or [""]]

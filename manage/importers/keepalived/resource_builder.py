@@ -15,7 +15,10 @@ _RETRY = "failure-timeout=60s"
 
 
 class ResourceBuilder(ProposalBuilder):
-    """A proposal builder that also writes primitives with per-node parameters, and their clones."""
+    """Collects the results of a keepalived import.
+
+    It can also generate clones, and primitives with per-node parameters.
+    """
 
     def __init__(self, copy: WorkingCopy, remarks: Iterable[PreviewNote]) -> None:
         existing = (str(each.get("id")) for each in copy.root.iter() if each.get("id"))
@@ -26,8 +29,8 @@ class ResourceBuilder(ProposalBuilder):
     def primitive(self, name: str, agent: str, by_node: Mapping[str, Mapping[str, str]], operations: str) -> str:
         """Add a primitive for a built-in agent and return its ID.
 
-        `by_node` gives the parameters for each node. Values that differ from those of the first node go into parameter
-        sets with a rule for their node.
+        `by_node` gives the parameters for each node. The first node's values are the defaults. Where another node needs
+        different values, they go into a parameter set with a rule that matches that node.
         """
         identifier = self.new_id(name)
         usual = next(iter(by_node.values()))

@@ -30,7 +30,7 @@ def members(service: Service, objects: ResourceBuilder) -> list[str]:
 
 
 def own_interfaces(instance: Instance) -> dict[str, dict[str, str]]:
-    """Return the parameters of each VMAC interface of an instance, by interface name."""
+    """Return the parameters of each virtual MAC (VMAC) interface of a VRRP instance, keyed by interface name."""
     made = [_vmac_for(instance, address) for address in instance.addresses]
     own = [{"nic": instance.interface, "name": instance.vmac[0], "mac": instance.vmac[1]}] if instance.vmac else []
     return {each["name"]: each for each in (*own, *made) if each}

@@ -47,10 +47,11 @@ def only_checks_keepalived(place: Place, command: str) -> bool:
 def require_script(
     node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: ResourceBuilder
 ) -> None:
-    """Add preflight checks that a script and its user exist, and that the script does not start or stop keepalived.
+    """Add checks to run before the import: a script and its user must exist, and the script must not control
+    keepalived.
 
-    `advice` describes how to fix a script that does. Raises NotImported if the configured command line itself starts or
-    stops keepalived.
+    `advice` is shown to the user if the script starts or stops keepalived. Raises NotImported if the configured command
+    line itself starts or stops keepalived.
     """
     switches = f"stops or starts keepalived, which would either have no effect or cause an address conflict: {advice}"
     if re.search(_SWITCHES, " ".join(words)):

@@ -73,7 +73,8 @@ class Check(Struct, frozen=True):
 class Tracked(Struct, frozen=True):
     """A health check that a VRRP instance tracks, with its weight.
 
-    Weight 0 means that the check must pass. None selects the default weight of a tracked file.
+    A weight of 0 means that the check must pass. A weight of None occurs for a tracked file, and stands for
+    keepalived's default.
     """
 
     place: Place
@@ -175,9 +176,10 @@ class Settings:
     def _effective_statements(
         self, block: list[Statement], known: tuple[str, ...], *, is_top: bool = False, once: tuple[str, ...] = ()
     ) -> dict[str, Statement]:
-        """Return the effective statement for each known keyword in a block, and add notes for the other statements.
+        """Return the statement that keepalived would use for each of the `known` keywords in a block.
 
-        `once` lists additional keywords for which the first occurrence wins.
+        Unknown and overridden statements are noted in the import preview. If a keyword is repeated, the last statement
+        usually wins. For some keywords, including those in `once`, the first wins.
         """
         found: dict[str, Statement] = {}
         for each in block:
@@ -313,7 +315,11 @@ class Settings:
                     )
 
     def _without_weights(self, instance: Instance, why: str, *, is_owner: bool) -> None:
-        """Drop the weights or weighted checks that keepalived ignores for address owners and in sync groups."""
+        """Remove the health check weights that keepalived ignores if a VRRP instance is an address owner or in a sync
+        group.
+
+        As in keepalived, an affected check either becomes mandatory or is dropped.
+        """
         kept: list[Tracked] = []
         for each in instance.tracked:
             kind = each.check.kind
@@ -503,7 +509,8 @@ class Settings:
 
 def _preferences(statements: list[Statement]) -> dict[int, int]:
     """Assign a preference number to each routing rule that has none, and return the numbers keyed by `id(statement)`.
-    keepalived's static rules also use up numbers.
+
+    keepalived numbers its static rules from the same sequence, so they are counted too.
     """
     blocks = (each for top in statements for each in (top, *(top.block or ())))
     rules = (line for each in blocks if each.keyword in ("static_rules", "virtual_rules") for line in each.inner)
@@ -514,14 +521,20 @@ def _preferences(statements: list[Statement]) -> dict[int, int]:
 
 
 def _peers(block: Statement) -> int:
-    """Return a lower bound on the number of unicast peers. Many files also list the node's own address."""
+    """Return the minimum number of other nodes that a VRRP instance's `unicast_peer` list refers to.
+
+    The exact number is not always known, because the list often includes the node's own address.
+    """
     own = {each.value() for each in block.inner if each.keyword == "unicast_src_ip"}
     named = {line.words[0] for each in block.inner if each.keyword == "unicast_peer" for line in each.block or ()}
     return len(named - own) if own else len(named) - 1
 
 
 def virtual_mac(instance: Instance, address: network.Address | None = None) -> str:
-    """Return the virtual router's MAC address for `address`, by default its first. Source: RFC 5798, section 7.3."""
+    """Return the VRRP virtual MAC address for a virtual IP, as defined in RFC 5798, section 7.3.
+
+    `address` defaults to the first virtual IP of the VRRP instance.
+    """
     address = address or next(iter(instance.addresses), None)
     return f"00:00:5e:00:0{2 if address and address.is_ipv6 else 1}:{instance.router_id:02x}"
 
@@ -532,8 +545,9 @@ def link_of(place: Place, interface: str) -> Tracked:
 
 
 def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:
-    """Parse the `weight N [reverse]` clause at word index `at` of a statement, and apply it to the tracked check
-    `usual`.
+    """Return the tracked health check `usual` with a statement's `weight N [reverse]` clause applied.
+
+    `at` is the index of the word at which the clause starts.
     """
     words = statement.words[at:]
     if words[0] != "weight" or words[2:] not in ([], ["reverse"], ["noreverse"], ["no_reverse"]):

@@ -87,7 +87,10 @@ FOR_THE_CHECKER = re.compile(
 
 
 def notes_for(statement: Statement, known: tuple[str, ...]) -> list[PreviewNote]:
-    """Return the preview notes for a statement that is not converted. `known` lists its block's keywords."""
+    """Return the notes that the import preview shows for a keepalived statement that is not converted.
+
+    `known` lists the keywords that are supported in the enclosing block.
+    """
     word = statement.keyword
     for pattern, verdict, text in _NOTES:
         if re.fullmatch(pattern, word):

@@ -52,7 +52,10 @@ class VirtualServers:
                 )
 
     def member(self, service: Service, group: str) -> list[str]:
-        """Add the resource for a service's virtual servers, if it has any, and return its ID in a list."""
+        """Add a resource that runs a service's IPVS virtual servers, and return a list with its ID.
+
+        The list is empty if the service has no virtual servers.
+        """
         servers = self._servers.get(id(service))
         if servers is None:
             return []
@@ -71,7 +74,7 @@ class VirtualServers:
         return [self._resource(self._objects.new_id(f"{group}-servers"), f"ipvs-{group}", by_node, text)]
 
     def add_shared_clone(self) -> None:
-        """Add a clone for the virtual servers that do not belong to exactly one service."""
+        """Add a clone that runs the IPVS virtual servers whose addresses belong to several services or to none."""
         if servers := self._servers.get(None):
             text = (
                 "virtual servers that use a firewall mark, or whose addresses do not belong to a single "
@@ -117,7 +120,10 @@ def _group_of(server: Statement, settings: Settings) -> Statement | None:
 
 
 def _addresses(server: Statement, settings: Settings) -> Iterator[str]:
-    """Yield a virtual server's addresses. An empty string represents a firewall mark or an oversized range."""
+    """Yield the IP addresses of an IPVS virtual server.
+
+    An empty string is yielded in place of a firewall mark, or of an address range that is too large to list.
+    """
     group = _group_of(server, settings)
     for line, word in [(each, each.words[0]) for each in group.inner] if group else [(server, server.value())]:
         first, _, last = word.partition("-")
@@ -153,7 +159,11 @@ def _sections(settings: Settings, servers: list[Statement]) -> list[list[Stateme
 
 
 def _for_own_servers(statement: Statement) -> Statement:
-    """Add `VS` to lvs_flush_on_stop, so that a stop does not flush other resources' IPVS entries."""
+    """Add the `VS` argument to `lvs_flush_on_stop`, so that keepalived removes only its own virtual servers when it
+    stops.
+
+    Otherwise, stopping one resource would flush the IPVS entries of other resources.
+    """
     is_flush = statement.keyword.startswith("lvs_flush")
     return Statement(statement.place, ["lvs_flush_on_stop", "VS"]) if is_flush else statement
 

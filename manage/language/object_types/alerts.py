@@ -55,7 +55,11 @@ class _Selects(Kind[Select]):
 
 
 class _AlertParts(Parts[Alert]):
-    """The clauses of an alert. A recipient is written in braces if one of the alert's own attribute sets follows it."""
+    """Converts the clauses of an alert between crm syntax and XML.
+
+    If an attribute set of the alert follows a recipient, the recipient is written in braces. Otherwise the set would
+    appear to belong to the recipient.
+    """
 
     def write(self, writer: Writer, thing: Alert) -> list[str]:
         lines = super().write(writer, thing)

@@ -40,7 +40,9 @@ def _read_resource_sets(element: Element, mark: str) -> tuple[ResourceSet, ...]:
 
 
 def _is_plain(content: ResourceSet) -> bool:
-    """Return whether a resource set is written without brackets, so that only a different role or action ends it."""
+    """Return whether a resource set needs no brackets in crm syntax, because `sequential` and `require-all` are both
+    true.
+    """
     return content.sequential in ("", "true") and content.require_all in ("", "true")
 
 
@@ -67,8 +69,8 @@ def _write_member(writer: Writer, member: ConstraintMember) -> str:
 def _write_resource_sets(writer: Writer, sets: tuple[ResourceSet, ...], ambiguous: int) -> str:
     """Format a constraint's resource sets in crm syntax.
 
-    The word `_rsc_set_` is put first if the result would otherwise be read as a constraint without sets. `ambiguous` is
-    the number of resources in such a constraint.
+    `ambiguous` is the number of resources that this type of constraint has in its simple form, without sets. If the
+    output would look like that form, it is prefixed with the keyword `_rsc_set_`.
     """
     words: list[str] = []
     if all(map(_is_plain, sets)) and sum(len(content.members) for content in sets) == ambiguous:
@@ -89,7 +91,10 @@ def _bracketed(content: ResourceSet, members: list[str]) -> list[str]:
 
 
 class _Option(Struct, frozen=True):
-    """A `NAME=VALUE` option of a constraint. `name` is its XML attribute and, with underscores, its field."""
+    """Converts a `NAME=VALUE` option of a constraint.
+
+    `name` is the XML attribute. The Python field has the same name, with underscores instead of hyphens.
+    """
 
     name: str
     choices: tuple[str, ...] = ()
@@ -104,8 +109,8 @@ class _Resources(Row[_Constraint]):
     def __init__(self, names: tuple[str, ...], mark: str, *options: _Option) -> None:
         """Create the converter for a constraint's resources.
 
-        `names` lists the XML attributes that hold resource IDs. `mark` is what may qualify a resource: `role` or
-        `action`.
+        `names` lists the XML attributes that hold resource IDs. `mark` is `role` or `action`, and specifies the meaning
+        of the suffix in `RESOURCE:SUFFIX`.
         """
         self.field, self._mark = "members", mark
         self._members = [(name, f"{name}-{mark}") for name in names]

@@ -184,7 +184,10 @@ class _Agent(Row[Primitive]):
 
 
 class _Members(Row[Container]):
-    """The member IDs of a group or clone. The working copy moves the member elements into the parent."""
+    """Converts the list of member IDs of a group or clone.
+
+    Only the IDs are handled here. `WorkingCopy` moves the members' XML elements into the group or clone.
+    """
 
     tags = ("primitive", "group", "clone", "master", "bundle", "template")
 
@@ -257,7 +260,7 @@ class _Sections(Row[Bundle]):
 
 
 class _BundledPrimitive(Row[Bundle]):
-    """The ID of a bundle's primitive, which is defined separately. If several are given, the last one wins."""
+    """Converts the reference from a bundle to its primitive. If a bundle names several primitives, the last is used."""
 
     tags = ("primitive",)
 

@@ -21,7 +21,10 @@ Fields = dict[str, Any]
 
 
 class Row(Generic[Thing]):
-    """The base class for converting one field of an object. Subclasses override the conversions that apply."""
+    """The base class for converting one field of a configuration object between crm syntax and XML.
+
+    Subclasses override only the methods that their field needs.
+    """
 
     attributes: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
@@ -31,13 +34,13 @@ class Row(Generic[Thing]):
         self.field = field
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
-        """Extract the field from the object's syntax tree into `found`."""
+        """Read the field's value from the object's syntax tree, and store it in the dictionary `found`."""
 
     def build(self, thing: Thing, element: Element, context: Context) -> None:
         """Write the field into the object's XML element."""
 
     def read(self, element: Element, found: Fields) -> None:
-        """Extract the field from the object's XML element into `found`."""
+        """Read the field's value from the object's XML element, and store it in the dictionary `found`."""
 
     def write(self, writer: Writer, thing: Thing) -> list[str]:
         """Return the field in crm syntax, as a list of words."""
@@ -45,12 +48,16 @@ class Row(Generic[Thing]):
 
 
 class Attribute(Row[Thing]):
-    """A field that maps to an XML attribute, which is omitted if empty. Subclasses add the crm syntax."""
+    """Converts a field to and from an XML attribute. An empty field produces no attribute.
+
+    Subclasses define how the field is written in crm syntax.
+    """
 
     def __init__(self, field: str, name: str = "", *, terminal: str = "") -> None:
-        """Map the object's `field` to the XML attribute `name`, which defaults to the field name with dashes.
+        """Create a converter between the Python field `field` and the XML attribute `name`.
 
-        `terminal` is the grammar terminal of its value in crm syntax.
+        By default, `name` is the field name with hyphens instead of underscores. `terminal` is the grammar terminal
+        that matches the value in crm syntax.
         """
         self.field, self.name, self.terminal = field, name or field.replace("_", "-"), terminal
         self.attributes = (self.name,)
@@ -96,7 +103,10 @@ class Setting(Attribute[Thing]):
 
 
 class References(Row[Thing]):
-    """A field that lists the IDs of other objects, each as one word and one child element."""
+    """Converts a field that lists the IDs of other objects.
+
+    Each ID is one word in crm syntax and one child element in XML.
+    """
 
     def __init__(self, field: str, tag: str, *, terminal: str, prefix: str = "") -> None:
         self.field, self.tags, self.terminal, self.prefix = field, (tag,), terminal, prefix
