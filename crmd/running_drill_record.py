@@ -31,8 +31,10 @@ RETURN_MS = 900_000
 """How long to wait for the drilled node to rejoin."""
 START_EVERY_MS = 10_000
 
-_PAIR, _STANDBY = "drill-under-way", "standby"
-_SETS = "/cib/configuration/nodes/node/instance_attributes"
+EXCLUSIVE_ID = "drill-under-way"
+"""The ID of the mark's nvpair. A rolling restart uses the same ID, so that the CIB admits only one of the two."""
+_STANDBY = "standby"
+NODE_SETS = "/cib/configuration/nodes/node/instance_attributes"
 _OWN_SET = re.compile(r"drill-(\w+)", re.ASCII)
 
 
@@ -65,7 +67,7 @@ def read(document: Document) -> DrillMark | None:
     A malformed record, for example one edited by hand, is ignored.
     """
     section = document.section("nodes")
-    found = f"node/instance_attributes/nvpair[@id='{_PAIR}']"
+    found = f"node/instance_attributes/nvpair[@id='{EXCLUSIVE_ID}']"
     pair = section.find(found) if section is not None else None
     holder = pair.getparent() if pair is not None else None
     node = holder.getparent() if holder is not None else None
@@ -85,11 +87,14 @@ def write(document: Document, mark: DrillMark) -> list[Request]:
     """
     values = {name: getattr(mark, name) for name in ("kind", "user", "origin", "began", "standby")}
     value = urlencode(values | {"by_ssh": int(mark.by_ssh)}).replace("&", " ")
-    has_entry = any(each.uname == mark.node for each in nodes(document))
     return [
-        *([] if has_entry else [add_remote_node(mark.node)]),
-        set_node_attribute(node_id(document, mark.node), DRILL, value, _set_id(mark), _PAIR),
+        *_add_missing_entry(document, mark.node),
+        set_node_attribute(node_id(document, mark.node), DRILL, value, _set_id(mark), EXCLUSIVE_ID),
     ]
+
+
+def _add_missing_entry(document: Document, node: str) -> list[Request]:
+    return [] if any(each.uname == node for each in nodes(document)) else [add_remote_node(node)]
 
 
 def hold(document: Document, mark: DrillMark) -> list[Request]:
@@ -98,10 +103,8 @@ def hold(document: Document, mark: DrillMark) -> list[Request]:
     The requests fail if the drill's record has been removed from the CIB. Without that record, the node would never be
     taken out of standby again.
     """
-    node = node_id(document, mark.node)
-    places = attribute_places(document, node, _STANDBY) or ((_set_id(mark), ""),)
-    is_there = Request("modify", xpath=_own_set(mark), xml=f"{tag('nvpair', [('id', _PAIR)])}/>".encode())
-    return [is_there, *(set_node_attribute(node, _STANDBY, DRILL_STANDBY, *place) for place in places)]
+    is_there = Request("modify", xpath=_own_set(mark), xml=f"{tag('nvpair', [('id', EXCLUSIVE_ID)])}/>".encode())
+    return [is_there, *begin_standby(document, mark.node, _set_id(mark))]
 
 
 def release(document: Document, mark: DrillMark) -> list[Request]:
@@ -109,14 +112,29 @@ def release(document: Document, mark: DrillMark) -> list[Request]:
 
     A standby that the drill did not set is left unchanged.
     """
+    return end_standby(document, mark.node, _set_id(mark), mark.standby)
+
+
+def begin_standby(document: Document, node: str, own_set: str) -> list[Request]:
+    """Return the requests for a standby that can be told from a user's. A new attribute goes into `own_set`."""
+    identity = node_id(document, node)
+    places = attribute_places(document, identity, _STANDBY) or ((own_set, ""),)
+    return [
+        *_add_missing_entry(document, node),
+        *(set_node_attribute(identity, _STANDBY, DRILL_STANDBY, *place) for place in places),
+    ]
+
+
+def end_standby(document: Document, node: str, own_set: str, value_before: str) -> list[Request]:
+    """Return the requests that undo `begin_standby`, unless a user has changed the attribute since."""
     requests = []
-    for holder, pair in attribute_places(document, node_id(document, mark.node), _STANDBY):
-        path = f"{_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"
+    for holder, pair in attribute_places(document, node_id(document, node), _STANDBY):
+        path = f"{NODE_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"
         if not document.root.xpath(path):
             continue
-        before = f"{tag('nvpair', [('id', pair), ('value', mark.standby)])}/>".encode()
+        before = f"{tag('nvpair', [('id', pair), ('value', value_before)])}/>".encode()
         requests.append(
-            Request("delete", xpath=path) if holder == _set_id(mark) else Request("modify", xpath=path, xml=before)
+            Request("delete", xpath=path) if holder == own_set else Request("modify", xpath=path, xml=before)
         )
     return requests
 
@@ -124,7 +142,7 @@ def release(document: Document, mark: DrillMark) -> list[Request]:
 def erase(document: Document, mark: DrillMark) -> list[Request]:
     """Return the requests that remove a live drill's record from the CIB, along with the standby that the drill set."""
     own = _own_set(mark)
-    paths = (f"{own}/nvpair[@id='{_PAIR}']", f"{own}[not(*)]")
+    paths = (f"{own}/nvpair[@id='{EXCLUSIVE_ID}']", f"{own}[not(*)]")
     return [*release(document, mark), *(Request("delete", xpath=path) for path in paths)]
 
 
@@ -133,4 +151,4 @@ def _set_id(mark: DrillMark) -> str:
 
 
 def _own_set(mark: DrillMark) -> str:
-    return f"{_SETS}[@id='{_set_id(mark)}']"
+    return f"{NODE_SETS}[@id='{_set_id(mark)}']"

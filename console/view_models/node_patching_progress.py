@@ -11,8 +11,7 @@ from console.cluster_snapshot import Snapshot
 from ipc import exit_codes
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.tool_error import Failure
-
-BEGIN, MOVING, EMPTY, AWAY, LOST = "begin", "moving", "empty", "away", "lost"
+from manage.status.node_patching import patching_step, remaining_resources
 
 
 class Patching(Struct, frozen=True):
@@ -35,13 +34,4 @@ def patching(snapshot: Snapshot, name: str) -> Patching:
     if view is None:
         near = did_you_mean(name, [each.name for each in nodes])
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
-    there = tuple(dict.fromkeys(each.id for each in view.running if not each.internal))
-    if view.unclean:
-        step = LOST
-    elif not view.online or view.pending:
-        step = AWAY
-    elif not view.standby:
-        step = BEGIN
-    else:
-        step = MOVING if there else EMPTY
-    return Patching(view.name, view.state, step, there)
+    return Patching(view.name, view.state, patching_step(view), remaining_resources(view))

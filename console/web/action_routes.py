@@ -23,8 +23,8 @@ from console.cluster_snapshot import Snapshot
 from console.page_render_thread import PageThread
 from console.view_models.action_buttons import for_resource
 from console.view_models.fencing import Lost, fencing
-from console.view_models.node_patching_progress import BEGIN, EMPTY, MOVING, patching
 from console.view_models.node_patching_progress import Patching as Progress
+from console.view_models.node_patching_progress import patching
 from console.view_models.resources import row_of
 from console.web.action_confirmation import PATIENCE_S, ConfirmationFlow, NotConfirmed, needs_login
 from console.web.error_responses import API, problem
@@ -35,6 +35,7 @@ from console.web.template_rendering import preview_url, render
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
 from manage.common.tool_error import Failure
+from manage.status.node_patching import BEGIN, EMPTY, MOVING
 from manage.status.resource_location import find_views
 
 Result = TypeVar("Result")

@@ -30,6 +30,8 @@ class RejoinPlan(Struct, frozen=True):
     text: str
     by_ssh: bool = False
     objection: str = ""
+    is_manual: bool = False
+    """Whether the user has to start the cluster software."""
 
 
 def plan_rejoin(kind: Kind, node: str) -> RejoinPlan:
@@ -55,7 +57,7 @@ def plan_rejoin(kind: Kind, node: str) -> RejoinPlan:
         f"you must run 'crm cluster start' on {node}. That node {known} the cluster software at boot, "
         "and it is not reachable over ssh"
     )
-    return RejoinPlan(text)
+    return RejoinPlan(text, is_manual=True)
 
 
 def pause(node: str, seconds: int) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from cib import operations
 from cib.configuration import bundle_nodes, cluster_options, fenceable_nodes, node_id, voters
@@ -89,6 +90,14 @@ def readiness(
     `test` is the result of a fence device test from the last hour, or None if there are no fence devices.
     """
     reject_concurrent_drill(document)
+    ready = node_readiness(document, evidence, test, mark)
+    return replace(ready, objections=(*_cluster_objections(state), *ready.objections))
+
+
+def node_readiness(
+    document: Document, evidence: Evidence, test: FencingTest | None, mark: DrillMark, *, accepts_standby: bool = False
+) -> Readiness:
+    """Check whether the cluster can do without the node of `mark`, and predict the failover. Raises Failure."""
     present = Forecaster(document, evidence, mark.began)
     cluster = present.rehearsal.cluster
     node = cluster.node_by_name[mark.node.lower()]
@@ -100,8 +109,7 @@ def readiness(
     doubtful |= {each.instance.resource for each in present.replicas if not each.sync.has_all_data}
     replicas = sorted({each.instance.resource for each in present.replicas if each.sync is Sync.IN_SYNC} - doubtful)
     objections = [
-        *_cluster_objections(state),
-        *_node_objections(cluster, node, is_heeded=is_heeded),
+        *_node_objections(cluster, node, is_heeded=is_heeded, accepts_standby=accepts_standby),
         *([] if mark.kind == "move" or present.keeps_quorum(node.name) else [_NO_QUORUM.format(node.name)]),
         *(f"{each.name} is not online" for each in cluster.nodes if each is not node and _is_missing(each)),
         *(f"{each.name} {each.text}" for each in services if not each.is_served),
@@ -146,8 +154,7 @@ def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: 
     if mark.kind == "stop":
         requests = [set_transient_attribute(node_id(document, mark.node), SHUTDOWN, str(mark.began))]
     else:
-        operations.perform(supposed, running_drill_record.write(supposed, mark), validator=None)
-        requests = running_drill_record.hold(supposed, mark)
+        requests = running_drill_record.begin_standby(supposed, mark.node, f"predicted-{mark.key}")
     operations.perform(supposed, requests, validator=None)
     then = Forecaster(supposed, evidence, mark.began)
     return then.predict_node_loss(), mark.kind == "stop" or then.rehearsal.cluster.node_by_name[
@@ -164,9 +171,9 @@ def _cluster_objections(state: ClusterState) -> Iterator[str]:
         yield advise("Wait until it is idle", "crm cluster wait_for_startup").after("the cluster is busy")
 
 
-def _node_objections(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
-    if node.standby or node.maintenance:
-        yield f"{node.name} is in {'standby' if node.standby else 'maintenance'}"
+def _node_objections(cluster: Cluster, node: Node, *, is_heeded: bool, accepts_standby: bool) -> Iterator[str]:
+    if node.maintenance or (node.standby and not accepts_standby):
+        yield f"{node.name} is in {'maintenance' if node.maintenance else 'standby'}"
     elif not is_heeded:
         remedy = advise("Delete the attribute", "crm_standby", "-D", "-l", "reboot", "-N", node.name)
         yield remedy.after("standby would have no effect, because a transient attribute overrides it")

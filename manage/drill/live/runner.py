@@ -68,7 +68,7 @@ def prepare(
         if reason := unsupported(backend.parsed(), kind, node, client.state().node):
             raise Failure(exit_codes.ERROR, "cannot start the drill:", (f"  {reason}",))
         evidence = gather(backend, replication=False)
-        test = _test_of_devices(backend, evidence, tell)
+        test = recent_fencing_test(backend, evidence, tell)
         is_reached = node in client.state().members
         way = node_control.plan_rejoin(kind if is_reached else "move", node)
         with suppress(ClientError):
@@ -87,7 +87,8 @@ def prepare(
     return Plan(replace(mark, by_ssh=way.by_ssh), name, str(document.version), ready, way, asked, objections)
 
 
-def _test_of_devices(backend: Backend, evidence: Evidence, tell: Callable[[str], None]) -> FencingTest | None:
+def recent_fencing_test(backend: Backend, evidence: Evidence, tell: Callable[[str], None]) -> FencingTest | None:
+    """Return a test of the fencing devices from the last hour, running one if necessary. None without fencing."""
     document = backend.parsed()
     devices = [each.id for each in devices_of(document, concurrent=True).devices]
     if not devices or not cluster_options(document).stonith_enabled:
@@ -178,7 +179,7 @@ class Drill:
         """
         try:
             client = self._backend.client()
-            is_idle = _is_idle(client)
+            is_idle = is_dc_idle(client)
             state, begun = client.state(), time.process_time()
             document = self._backend.parsed()
             status = read_status_with_services(document)
@@ -211,7 +212,7 @@ class Drill:
                 if each != name and ((is_idle and each not in here) if each in remote else each not in state.members)
             ),
             places={each.name: each.nodes for each in status.services if each.name in wanted and each.state != "off"},
-            mishaps=(*_new_failures(self._before, status), *self._replication.losses),
+            mishaps=(*new_failures(failure_keys(self._before), status), *self._replication.losses),
             silent=clients.failing(),
             refusal=self._refusal,
             fencings=tuple(fencing_views(fencings)),
@@ -280,7 +281,7 @@ class Drill:
         ]
 
 
-def _is_idle(client: Client) -> bool:
+def is_dc_idle(client: Client) -> bool:
     """Ask the DC whether the cluster is idle. The local node's information about this may be out of date."""
     try:
         client.wait_idle(500)
@@ -291,8 +292,13 @@ def _is_idle(client: Client) -> bool:
     return True
 
 
-def _new_failures(before: ClusterStatus, now: ClusterStatus) -> tuple[str, ...]:
-    known = {(each.node, each.key, each.call) for each in before.failures}
+def failure_keys(status: ClusterStatus) -> frozenset[tuple[str, str, str]]:
+    """Identify the failed operations by node, operation and call ID."""
+    return frozenset((each.node, each.key, each.call) for each in status.failures)
+
+
+def new_failures(known: frozenset[tuple[str, str, str]], now: ClusterStatus) -> tuple[str, ...]:
+    """Describe the failed operations that are not among the `failure_keys` in `known`."""
     return tuple(
         f"{each.task} of {each.resource} failed on {each.node}: "
         f"{failure_description(each.reason, each.rc, each.status_code)}"
