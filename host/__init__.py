@@ -9,5 +9,6 @@
 | `corosync` | configures and controls Corosync |
 | `health` | checks the health of the cluster and its machines |
 | `restarting` | checks whether a node can be restarted safely |
+| `rolling_restart` | updates and restarts or reboots the nodes, one at a time |
 | `commands` | lists the installed commands |
 """

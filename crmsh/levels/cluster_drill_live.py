@@ -41,7 +41,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     """Check the preconditions, ask for confirmation, run the live drill and print its report."""
     asked = _parse_arguments(arguments)
     require_live_cib(session)
-    if names_server() or not os.access(NodeDirectories.from_environment().state, os.W_OK):
+    if not is_root_on_node():
         raise CommandError("a live drill must be run as root on a cluster node", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
     node = _known(session, asked.node)
     plan = _prepared(session, asked, node)
@@ -57,6 +57,11 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
             raise CommandError(f"nothing was done: type the full name of {node} at the prompt, or use -y")
         plan = _require_same_prediction(plan, _prepared(session, asked, node))
     _run_drill(session, plan, as_json="--json" in asked.flags)
+
+
+def is_root_on_node() -> bool:
+    """Return whether this process runs on a node, as root or as the daemons' user."""
+    return not names_server() and os.access(NodeDirectories.from_environment().state, os.W_OK)
 
 
 def _parse_arguments(arguments: list[str]) -> _DrillOptions:
@@ -143,7 +148,9 @@ def _run_drill(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
             kept = f"the report was saved to {runner.save_report(told)}"
         except (Failure, OSError) as error:
             kept = f"the report could not be saved: {error}"
-    session.out(msgspec.json.format(msgspec.json.encode(told)).decode() if as_json else "\n".join(report.lines(told)))
+    session.report(
+        told, msgspec.json.format(msgspec.json.encode(told)).decode() if as_json else "\n".join(report.lines(told))
+    )
     session.out_stream.flush()
     session.info(kept)
     if told.troubles:

@@ -8,6 +8,7 @@ from cib.document import Document
 from cib.values.validation_reports import Report
 from crmd.messages import Divergence
 from host.health.database_replication import about_replication
+from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
 from manage.configuration.monitors_check import check_monitors, unmonitored
@@ -34,6 +35,9 @@ def all_findings(
     """
     if status.is_known and any(each.code == "live.not-run" for each in live):
         live = [*live, *about_replication(status, document, is_live=False)]
+    if (run := rolling_restart_record.read(document)) is not None:
+        code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
+        live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None

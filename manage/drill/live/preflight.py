@@ -18,6 +18,7 @@ from crmd.peer_messages import DRILLS
 from crmd.recorded.fencer_adapter import devices_of
 from crmd.running_drill_record import DrillMark, Kind
 from ipc import exit_codes
+from manage.actions import rolling_restart_record
 from manage.actions.fence_device_checks import FencingTest
 from manage.common.suggested_fix import advise
 from manage.common.tool_error import Failure
@@ -63,7 +64,9 @@ def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices:
 
 
 def reject_concurrent_drill(document: Document) -> None:
-    """Raise Failure if another drill is in progress."""
+    """Raise Failure if a drill is in progress or a rolling restart is unfinished."""
+    if (rolling := rolling_restart_record.read(document)) is not None:
+        raise Failure(exit_codes.EXISTS, rolling.remedy.after(f"{rolling.text}, and must finish or be aborted first"))
     if (other := running_drill_record.read(document)) is not None:
         raise Failure(
             exit_codes.EXISTS,

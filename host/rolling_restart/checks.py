@@ -1,0 +1,159 @@
+"""Orders the nodes of a rolling restart, and checks whether a node can be taken out of service or returned to it.
+
+The functions that query the cluster raise Failure, ClientError and CibError.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+
+from msgspec.structs import replace
+
+from cib import operations
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.configuration import node_id, nodes, voters
+from cib.document import Document
+from cib.requests import Request
+from cib.status import set_transient_attribute
+from cib.values.attribute_names import promotion_score_name
+from cib.values.scalars import is_true
+from crmd.running_drill_record import DrillMark, begin_standby, end_standby
+from host.health.runner import examine
+from host.restarting.cluster_facts import gather as gather_facts
+from host.restarting.risks import restart_risks
+from host.rolling_restart import node_jobs
+from host.rolling_restart.run_state import Run
+from manage.cib_backend import Backend
+from manage.common.suggested_fix import advise
+from manage.drill.failover_forecast import Fate, Forecaster, promotion_risk
+from manage.drill.failover_simulation import ROUNDS_MAX
+from manage.drill.forecast_inputs import Evidence, gather, with_readings
+from manage.drill.live.node_control import plan_rejoin
+from manage.drill.live.preflight import Readiness, node_readiness
+from manage.drill.live.runner import recent_fencing_test
+from manage.replication.replica_sync_state import Replica, Sync
+from manage.simulation.status_updates import write_changes
+from manage.status.health_finding import WRONG
+from manage.status.model import ClusterStatus
+from pengine.local_timezone import process_zone
+from pengine.scheduler import schedule
+from pengine.simulation.graph_execution import simulate
+from pengine.unpack import unpack
+
+_SIMULATED_SET = "rolling-simulated"
+
+
+def in_order(names: Sequence[str], status: ClusterStatus, replicas: Sequence[Replica], coordinator: str) -> list[str]:
+    """Sort nodes so that primaries come last, and nodes with fewer services first.
+
+    Among equals, the coordinator comes last because its reboot ends the user's session.
+    """
+    hosts = {each.name: each.host for each in status.nodes if each.host}
+    promoted = (each.instance.host for each in replicas if each.instance.is_promoted)
+    primaries = Counter(hosts.get(name, name) for name in promoted)
+    services = Counter(hosts.get(name, name) for each in status.services for name in each.nodes)
+    dc = status.summary.coordinator.name
+    return sorted(names, key=lambda name: (primaries[name], services[name], name == coordinator, name == dc))
+
+
+def standby_to_restore(document: Document, node: str) -> str | None:
+    """Return the value of a node's permanent standby attribute, or None if that puts the node in standby."""
+    value = next((each.attributes.get("standby") for each in nodes(document) if each.uname == node), None)
+    return None if is_true(value) else value or "off"
+
+
+def unsynced(run: Run, replicas: Sequence[Replica]) -> Iterator[str]:
+    """Describe the replicas that the run has to wait for."""
+    for each in replicas:
+        if not (each.sync.is_healthy or (each.sync is Sync.UNKNOWN and each.instance.resource in run.unverified)):
+            yield f"{each.instance.resource} on {each.instance.place} ({each.detail})"
+
+
+def unsafe_promotions(run: Run, fates: Sequence[Fate]) -> Iterator[str]:
+    """Describe the predicted promotions of instances that may lack data."""
+    for fate in fates:
+        for each in fate.arrivals:
+            if not (each.is_in_step or (each.sync is Sync.UNKNOWN and each.resource in run.unverified)):
+                yield promotion_risk(fate, each)[0]
+
+
+def health_problems(backend: Backend) -> list[str]:
+    """Describe the findings that make `crm cluster health` fail."""
+    found = (each for each in examine(backend)[1] if each.level == WRONG)
+    return [each.remedy.after(each.text) if each.remedy else each.text for each in found]
+
+
+def check_nodes(backend: Backend, run: Run, names: Sequence[str], tell: Callable[[str], None]) -> list[Readiness]:
+    """Check for each node that the cluster can do without it now, and that it would rejoin.
+
+    The slow queries come first, so that the prediction uses a current CIB.
+    """
+    members = voters(backend.parsed())
+    obstacles = {name: list(_machine_obstacles(run, name, is_member=name in members)) for name in names}
+    evidence = gather(backend, replication=False)
+    test = recent_fencing_test(backend, evidence, tell)
+    facts, document = gather_facts(backend.client()), backend.parsed()
+    evidence, results = with_readings(evidence, document), []
+    for name in names:
+        mark = DrillMark(run.key, "move", name, "", run.coordinator, int(time.time()))
+        ready = node_readiness(document, evidence, test, mark, accepts_standby=True)
+        risks = restart_risks(facts, [name], with_corosync=facts.on_corosync) if name in members else []
+        results.append(replace(ready, objections=(*ready.objections, *obstacles[name], *risks)))
+    return results
+
+
+def _machine_obstacles(run: Run, node: str, *, is_member: bool) -> Iterator[str]:
+    if reason := node_jobs.obstacle(run, node):
+        yield reason
+    elif is_member:
+        rejoin = plan_rejoin("reset" if run.reboot else "stop", node)
+        if rejoin.objection:
+            yield rejoin.objection
+        elif rejoin.is_manual:
+            problem = f"{node} does not start the cluster software at boot, and is not reachable over ssh"
+            yield advise("Enable the start at boot", "crm cluster enable", node).after(problem)
+
+
+def failback_risks(document: Document, run: Run, lift_bans: Sequence[Request]) -> list[str]:
+    """Describe the unsafe promotions that lifting the run's bans would cause."""
+    supposed = document.copy()
+    operations.perform(supposed, lift_bans, validator=None)
+    forecaster = Forecaster(supposed, with_readings(Evidence(), document), int(time.time()))
+    # A location preference can promote an instance before its agent has assessed it, which force does not cover.
+    returned = (each.instance for each in forecaster.replicas if each.instance.host == run.node)
+    unscored = {each.resource for each in returned if each.promotion_score is None}
+    strict = replace(run, unverified=run.unverified - unscored)
+    return list(unsafe_promotions(strict, forecaster.predict_node_loss().fates))
+
+
+def predict_failback(document: Document, node: str, ready: Readiness) -> tuple[str, ...]:
+    """Return the services that would be interrupted again when the node returns from standby."""
+    if not ready.loss.fates:
+        return ()
+    supposed, now = document.copy(), int(time.time())
+    operations.perform(supposed, begin_standby(supposed, node, _SIMULATED_SET), validator=None)
+    for _ in range(ROUNDS_MAX):
+        outcome = schedule(unpack(supposed, process_zone(), as_run=is_of_pacekeeper(supposed.root)), now)
+        if not (changes := simulate(outcome.cluster, outcome.graph).changes):
+            break
+        write_changes(supposed.root, changes)
+        supposed = Document(supposed.root)
+    requests = [*end_standby(supposed, node, _SIMULATED_SET, "off"), *_swapped_scores(supposed, ready)]
+    operations.perform(supposed, requests, validator=None)
+    return tuple(each.service for each in Forecaster(supposed, Evidence(), now).predict_node_loss().fates)
+
+
+def _swapped_scores(document: Document, ready: Readiness) -> Iterator[Request]:
+    """Assume that agents exchange the promotion scores of the old and the new primary."""
+    arrivals = (each for fate in ready.loss.fates for each in fate.arrivals)
+    promoted = {(each.resource, each.node) for each in arrivals if each.task == "promote"}
+    instances = [each.instance for each in ready.replicas]
+    primaries = {each.resource: each for each in instances if each.is_promoted}
+    for new in instances:
+        if (new.resource, new.node) in promoted and (old := primaries.get(new.resource)) is not None:
+            for receiver, giver in ((old, new), (new, old)):
+                name, score = promotion_score_name(new.resource), str(giver.promotion_score or 0)
+                for place in dict.fromkeys((receiver.node, receiver.host)):
+                    yield set_transient_attribute(node_id(document, place), name, score)

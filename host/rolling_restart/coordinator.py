@@ -1,0 +1,308 @@
+"""The background process of a rolling restart. It polls the cluster and performs the actions that `steps` returns."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from cib.errors import CibError
+from cib.requests import Request
+from cib.values.attribute_names import base_name
+from crmd.client import Client, ClientError
+from crmd.running_drill_record import START_EVERY_MS, begin_standby, end_standby
+from host.rolling_restart import checks, node_jobs, run_state, service
+from host.rolling_restart.run_state import Event, Run, State
+from host.rolling_restart.steps import Act, Job, Observation, decide, next_phase
+from manage.actions import rolling_restart_record as record
+from manage.cib_backend import LiveBackend
+from manage.common.durations import human_duration
+from manage.common.tool_error import Failure
+from manage.drill.live import node_control
+from manage.drill.live.preflight import Readiness
+from manage.drill.live.replication_watch import ReplicationWatch
+from manage.drill.live.runner import POLL_BACKOFF_FACTOR, is_dc_idle, new_failures
+from manage.replication.redis_state_collection import check_replication
+from manage.status.model import ClusterStatus
+from manage.status.node_patching import AWAY, patching_step
+from manage.status.service_status import read_status_with_services
+
+POLL_S = 1.0
+RECHECK_S = 5.0
+"""The pause after a failed check, which queries all nodes."""
+PUBLISH_S = 300
+REPORT_WAIT_S = 10
+"""A wait is reported after this long, and its changing reasons at most this often."""
+EVENTS_MAX = 2000
+"""Waits are no longer reported once a run has this many events."""
+_ERRORS = (Failure, ClientError, CibError)
+
+
+class Coordinator:
+    """Drives a run until it finishes, stops or is aborted. A phase is saved before any of its actions."""
+
+    def __init__(self, run: Run) -> None:
+        self._run = run
+        self._backend = LiveBackend()
+        self._idle_since: float | None = None
+        self._replication: ReplicationWatch | None = None
+        self._start_at = 0.0
+        self._waiting_for = "the coordinator was not running"
+
+    def run(self) -> None:
+        """Perform the remaining steps. Raises Failure if the state cannot be saved."""
+        run = self._run
+        if run.boot_id != run_state.boot_id() and not run.is_rebooting_coordinator:
+            self._end("stopped", f"{run.coordinator} rebooted unexpectedly")
+        run.boot_id = run_state.boot_id()
+        while run.state == "running":
+            began = time.process_time()
+            if run.is_late(time.time()):
+                step = f"the step '{run.phase}' of {run.node}"
+                self._end("stopped", f"{step} timed out after {human_duration(run.timeout_s)}: {self._waiting_for}")
+            else:
+                self._step()
+            if run.state == "running":
+                time.sleep(max(POLL_S, POLL_BACKOFF_FACTOR * (time.process_time() - began)))
+
+    def _step(self) -> None:
+        run = self._run
+        job = node_jobs.poll(run) if run.phase in ("update", "restart") else None
+        try:
+            seen = self._observe()
+        except _ERRORS:
+            seen = None
+            self._reconnect()
+        act, reason = decide(run, seen, job)
+        try:
+            self._perform(act, reason)
+        except _ERRORS as error:
+            run_state.save(run)  # If saving was what failed, the process must end rather than act on unsaved state.
+            self._reconnect()
+            self._wait(error.text)
+        if seen is None or seen.step == AWAY:
+            self._idle_since = None
+
+    def _reconnect(self) -> None:
+        with suppress(Failure):
+            self._backend.client().close()
+        self._backend = LiveBackend()
+
+    def _observe(self) -> Observation | None:
+        run, client = self._run, self._backend.client()
+        state = client.state()
+        if not (state.dc and state.quorate):
+            return None
+        is_idle, document = is_dc_idle(client), self._backend.parsed()
+        self._idle_since = (self._idle_since or time.monotonic()) if is_idle else None
+        status = read_status_with_services(document)
+        replicas = check_replication(document, is_live=True) if is_idle else []
+        has_bans = bool(record.bans(document, run.key))
+        if is_idle:
+            self._replication = self._replication or ReplicationWatch(replicas)
+            self._replication.observe(replicas)
+            if run.phase == "check" and not has_bans:  # The primary may have moved since the plan was made.
+                run.pending = checks.in_order(run.pending, status, replicas, run.coordinator)
+        unserved = [each for each in status.services if each.state != "off" and not each.is_served]
+        return Observation(
+            step=next((patching_step(each) for each in status.nodes if each.name == run.node), AWAY),
+            idle_ms=round((time.monotonic() - self._idle_since) * 1000) if self._idle_since else 0,
+            has_record=(found := record.read(document)) is not None and found.key == run.key,
+            is_held=bool(self._end_standby()),
+            has_bans=has_bans,
+            problems=tuple(self._problems(status, is_idle=is_idle)),
+            down=tuple(each.name for each in unserved if each.state != "unknown"),
+            unmonitored=tuple(each.name for each in unserved if each.state == "unknown"),
+            unsynced=tuple(checks.unsynced(run, replicas)),
+            instances=Counter(each.instance.resource for each in replicas),
+        )
+
+    def _problems(self, status: ClusterStatus, *, is_idle: bool) -> Iterator[str]:
+        run, client = self._run, self._backend.client()
+        yield from new_failures(run.known_failures, status)
+        for each in client.fence_history():
+            if each.key not in run.known_fencings and (each.state.failed or each.state.has_fenced(each.action)):
+                yield f"fencing of {each.target} failed" if each.state.failed else f"{each.target} was fenced"
+        if is_idle:
+            present = {run.node, *client.state().members}
+            others = (each for each in status.nodes if each.kind == "cluster" and each.name not in present)
+            yield from (f"{each.name} is offline" for each in others if not each.online)
+        yield from self._replication.losses if self._replication else ()
+
+    def _perform(self, act: Act, reason: str) -> None:
+        run = self._run
+        match act:
+            case Act.WAIT:
+                self._wait(reason)
+            case Act.ADVANCE:
+                self._advance()
+            case Act.LAUNCH:
+                self._launch()
+            case Act.START:
+                self._start(reason)
+            case Act.RELEASE:
+                self._write(self._end_standby())
+                self._report(f"{run.node}: standby has ended")
+            case Act.UNBAN:
+                self._unban()
+            case Act.ROLL_BACK:
+                self._roll_back(reason)
+            case Act.STOP | Act.STOP_AFTER_JOB:
+                run.attempt += act is Act.STOP_AFTER_JOB
+                self._end("stopped", reason)
+            case Act.ERASE:
+                self._backend.apply(record.erase(run.key))
+            case Act.END:
+                self._end("aborted" if run.pending else "finished")
+
+    def _advance(self) -> None:
+        run, phase = self._run, self._run.phase
+        if phase in ("check", "verify") and not self._passes(checks.health_problems(self._backend)):
+            return
+        if phase == "check":
+            self._drain()
+            return
+        messages = {
+            "drain": "no resources are left",
+            "update": "the update command has succeeded",
+            "restart": "rejoined the cluster",
+            "sync": "checking the health of the cluster",
+            "verify": f"finished ({len(run.done) + 1} of {len(run.done) + len(run.pending)})",
+        }
+        text = f"{run.node}: {messages[phase]}"
+        if phase == "verify":
+            run.done.append(run.pending.pop(0))
+        self._enter_next_phase(text)
+        if phase == "update" and run.node == run.coordinator:
+            # The update may have replaced Pacekeeper or Python, and modules of two versions must not be mixed.
+            os.execvp(service.command()[0], service.command())
+        self._write([])
+
+    def _drain(self) -> None:
+        run = self._run
+        if (ready := self._check_node()) is None:
+            return
+        document = self._backend.parsed()
+        run.standby_before = checks.standby_to_restore(document, run.node)
+        run.instances = dict(Counter(each.instance.resource for each in ready.replicas))
+        requests = []
+        if run.standby_before is not None:
+            requests = begin_standby(document, run.node, record.standby_set(run.key, len(run.done)))
+            requests += (record.ban_promotion(run.key, name, run.node) for name in self._promotables())
+        self._enter_next_phase(f"{run.node}: {'entering standby' if requests else 'already in standby'}")
+        self._write(requests)
+
+    def _promotables(self) -> dict[str, bool]:
+        """Return for each promotable clone or bundle whether it has a primary."""
+        document = self._backend.parsed()
+        replicas = check_replication(document, is_live=False)
+        promoted = {each.instance.resource for each in replicas if each.instance.is_promoted}
+        return {
+            top.id: any(base_name(each.id) in promoted for each in top.primitives())
+            for top in read_status_with_services(document).resources
+            if any(each.promotable for each in top.primitives())
+        }
+
+    def _launch(self) -> None:
+        run = self._run
+        if self._check_node() is None:
+            return
+        # The checks take a while. Meanwhile, a user may have aborted the run or ended the standby.
+        self._write([])
+        if decide(run, self._observe(), Job(exists=False))[0] is not Act.LAUNCH:
+            return
+        text = "running the update command" if run.phase == "update" else f"{run.verb}ing"
+        if run.is_rebooting_coordinator:
+            text += f". The run continues after the boot. To watch it, run '{record.COMMAND} --follow' on {run.node}"
+        self._report(f"{run.node}: {text}")
+        if error := node_jobs.launch(run):
+            self._wait(error)
+
+    def _start(self, reason: str) -> None:
+        if time.monotonic() >= self._start_at:
+            self._start_at = time.monotonic() + START_EVERY_MS / 1000
+            node_control.start(self._run.node)  # This may fail harmlessly if the node starts the software itself.
+        self._wait(reason)
+
+    def _unban(self) -> None:
+        document = self._backend.parsed()
+        requests = record.lift_bans(record.bans(document, self._run.key).values())
+        if self._passes(checks.failback_risks(document, self._run, requests)):
+            self._write(requests)
+
+    def _roll_back(self, reason: str) -> None:
+        """End the standby. A resource that has a new primary keeps its ban, because the node's data is now outdated."""
+        has_primary, bans = self._promotables(), record.bans(self._backend.parsed(), self._run.key)
+        if requests := self._end_standby():
+            self._write([*requests, *record.lift_bans(bans[name] for name in bans if not has_primary.get(name))])
+            reason += f". {self._run.node} was taken out of standby again"
+        self._end("stopped", reason)
+
+    def _check_node(self) -> Readiness | None:
+        run = self._run
+        (ready,) = checks.check_nodes(self._backend, run, [run.node], lambda _: None)
+        return ready if self._passes([*ready.objections, *checks.unsafe_promotions(run, ready.loss.fates)]) else None
+
+    def _passes(self, objections: Sequence[str]) -> bool:
+        if objections:
+            self._wait("; ".join(dict.fromkeys(objections)))
+            time.sleep(RECHECK_S)
+        return not objections
+
+    def _end_standby(self) -> list[Request]:
+        run = self._run
+        if run.standby_before is None:
+            return []
+        own_set = record.standby_set(run.key, len(run.done))
+        return end_standby(self._backend.parsed(), run.node, own_set, run.standby_before)
+
+    def _write(self, requests: Sequence[Request]) -> None:
+        """Apply requests together with the run's progress. Raises Failure if the run was aborted."""
+        self._backend.apply([record.update(self._run.record), *requests])
+        if requests:
+            self._idle_since = None
+
+    def _enter_next_phase(self, text: str) -> None:
+        self._run.phase, self._run.since = next_phase(self._run), int(time.time())
+        self._report(text)
+
+    def _wait(self, reason: str) -> None:
+        self._waiting_for, events = reason, self._run.events
+        if len(events) < EVENTS_MAX and time.time() - events[-1].at >= REPORT_WAIT_S:
+            self._report(f"waiting: {reason}")
+
+    def _report(self, text: str) -> None:
+        if self._run.events[-1].text != text:
+            self._run.events.append(Event(int(time.time()), text))
+        run_state.save(self._run)
+
+    def _end(self, state: State, problem: str = "") -> None:
+        self._run.state, self._run.problem = state, problem
+        if state != "stopped":
+            self._run.update = ""
+        run_state.save(self._run)
+
+
+def _publish_stop() -> None:
+    """Mark a stopped run in the CIB. This is retried, because the node may still be joining after a boot."""
+    deadline = time.monotonic() + PUBLISH_S
+    while (run := run_state.load()) is not None and run.state == "stopped" and time.monotonic() < deadline:
+        with suppress(ClientError), Client.connect() as client:
+            client.apply([record.update(run.record)])
+            return
+        time.sleep(RECHECK_S)
+
+
+def main() -> None:
+    """Continue the stored run, if there is one."""
+    with run_state.locked():
+        if (run := run_state.load()) is not None and run.state == "running":
+            Coordinator(run).run()
+        service.remove()
+    _publish_stop()
+
+
+if __name__ == "__main__":
+    main()
