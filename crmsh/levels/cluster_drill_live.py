@@ -50,6 +50,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     for sentence in plan.readiness.remarks:
         session.warning(sentence)
     if is_tried:
+        session.report(plan)
         session.info("all preconditions for the drill are met; nothing was done")
         return
     if not (session.agree or session.force or any(word in (*YES, *FORCE) for word in asked.flags)):
