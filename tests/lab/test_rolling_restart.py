@@ -1,6 +1,7 @@
 """Rolling restarts and reboots of packaged systemd nodes, as the manual describes them."""
 
 import json
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -27,7 +28,8 @@ def reboot_all(site: Site, command: str, coordinator: str) -> list[str]:
     """Run a rolling reboot to its end, and return the order of the reboots. A lab node powers off when it reboots."""
     rebooted: list[str] = []
     with ThreadPoolExecutor() as pool:
-        session = pool.submit(site.ask, command, coordinator)
+        # A shutdown suspends all processes for a moment. nsenter would stay suspended, and block the power-off.
+        session = pool.submit(site.ask, f"setsid -f bash -c {shlex.quote(command)}", coordinator)
 
         def has_ended() -> bool:
             nonlocal session
