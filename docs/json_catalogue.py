@@ -40,6 +40,7 @@ from crmsh.levels import (
 from crmsh.levels.json_documents import Diff, Files, Names, Settings, Text, Value
 from crmsh.shell import history_filters, history_incidents, history_log, history_transition
 from crmsh.tools.crm_resource_operations import OperationHistory
+from host.rolling_restart.control import Progress
 from manage.actions.fence_device_checks import FencingTest
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.as_json import ConfigurationObjects
@@ -80,6 +81,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
         "with nodes or `--all`",
     ),
     ("cluster diff, corosync diff", cluster.FileComparisons, ""),
+    ("cluster rolling-restart", Progress, ""),
     ("cluster drill", Forecast, "without nodes"),
     ("cluster drill", Loss, "with nodes"),
     ("cluster drill", cluster_drill_random.RandomDrill, "`--random`, `--seed`"),

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
         cluster_lock,
         cluster_remote_nodes,
         cluster_restart,
+        cluster_rolling_restart,
         cluster_timing,
         fencing_wizard,
         key_rotation,
@@ -64,6 +65,7 @@ else:
     cluster_lock = on_demand("crmsh.levels.cluster_lock")
     cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
     cluster_restart = on_demand("crmsh.levels.cluster_restart")
+    cluster_rolling_restart = on_demand("crmsh.levels.cluster_rolling_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
     corosync_here = on_demand("host.corosync.local_corosync")
@@ -382,6 +384,11 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="stop n2"),
         Command("restart", restart, "restart [-F] [--all|NODE…]", "restart the cluster services", arguments=("node",),
                 repeat=True, example="restart n2"),
+        Command("rolling-restart", cluster_rolling_restart.rolling_restart,
+                "rolling-restart [--reboot] [--update COMMAND] [--dry-run] [-y] [NODE…]",
+                "update and restart or reboot the nodes, one at a time",
+                arguments=("--reboot|--update|--timeout|--detach|--dry-run|--status|--follow|--resume|--abort", "node"),
+                repeat=True, example="rolling-restart --reboot --dry-run"),
         Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster services at boot",
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",

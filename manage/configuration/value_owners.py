@@ -12,7 +12,7 @@ from msgspec import Struct
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, parent_of, tag_of
-from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, PROMOTION_SCORE
+from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, PROMOTION_SCORE, ROLLING_RESTART
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import is_false, is_true
 from ipc.access.secret_files import MARK
@@ -42,7 +42,7 @@ Holder = tuple[str, str]
 """The place of a value: `resource` or `node` with its name, or `crm_config` or `rsc_defaults` with an empty name."""
 PROPERTIES: Holder = ("crm_config", "")
 
-_PROCEDURES = (DRILL, "rolling-restart")
+_PROCEDURES = (DRILL, ROLLING_RESTART)
 """The marks of procedures that put a node in standby and end the standby themselves."""
 PROCEDURE_SETS = ("drill-", "rolling-")
 """The ID prefixes of the attribute sets that these procedures create and delete."""
