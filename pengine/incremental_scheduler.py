@@ -65,13 +65,6 @@ class IncrementalScheduler:
         self._taken: dict[str, dict[int, int]] = {}
 
     @property
-    def settled_count(self) -> int:
-        """The number of independent sets of resources that need no actions, and that the next scheduler run
-        may skip.
-        """
-        return len(self._settled)
-
-    @property
     def components(self) -> Components:
         """The most recently scheduled configuration, divided into sets of resources that are linked by constraints."""
         assert self._components is not None

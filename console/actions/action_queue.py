@@ -193,16 +193,6 @@ class ActionQueue:
             return replace(shown, why="more" if more else "late")
         return ConfirmedAction(agreement, shown.preview)
 
-    def resolve_token(self, snapshot: Snapshot, expect: str, user: str) -> ConfirmedAction | Job | Shown:
-        """Decide what to do with a submitted confirmation token.
-
-        Return the action if it may start, its job if it has already started, or a new preview if the user must confirm
-        again. Raise Failure if the action cannot run.
-        """
-        agreement = self.verify_token(expect, user)
-        known = self.existing_job(agreement) or self.confirm_if_unchanged(agreement, version_of(snapshot))
-        return known or self.compare_with_preview(agreement, self.preview(snapshot, agreement.order, user))
-
     def begin(self, agreed: ConfirmedAction, backend: Backend, asker: Requester | None = None) -> Job:
         """Start the job for a confirmed action, at most once. `asker` identifies the user in the audit log."""
         agreement, shown = agreed.agreement, agreed.preview
