@@ -90,7 +90,8 @@ def negotiated_response(request: Request, copy: WorkingCopy, element: Element | 
     accepted = request.headers.get("accept", "")
     elements = select(copy, []) if element is None else [element]
     headers = {"etag": etag(copy), "vary": "accept"}
-    if request.headers.get("if-none-match") == headers["etag"]:
+    # Editing a draft does not change the version that it is based on.
+    if "draft" not in request.path_params and request.headers.get("if-none-match") == headers["etag"]:
         return Response(status_code=304, headers=headers)
     if any(kind in accepted for kind in LINES):
         return Response(lines_of(copy, elements), headers=headers, media_type=LINES[0])
