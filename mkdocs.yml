@@ -24,6 +24,7 @@ nav:
   - Resources: [resources.md, constraints.md, failures.md, cib-xml.md, remote-nodes.md, bundles.md, live-migration.md]
   - Recipes: [web-server.md, nfs.md, drbd.md, databases.md, cluster-filesystems.md, load-balancers.md, clouds.md]
   - Administration: [crm.md, console.md, maintenance.md, rolling-restart.md, nodes.md, upgrade.md, backup.md, remote-administration.md]
+  - Automation: [apply.md, scripting.md, unattended-setup.md, ansible.md]
   - Testing: [drill.md, random-drill.md, live-drill.md]
   - Monitoring: [health.md, logging.md, alerts.md, metrics.md, incidents.md]
   - Security: [security.md, keys.md, permissions.md]
@@ -31,4 +32,4 @@ nav:
   - Migration: [from-pacemaker.md, from-heartbeat.md, from-keepalived.md, from-cman.md]
   - Reference:
       [crm-reference.md, tools.md, ha-cf.md, haresources.md, options.md, rest-api.md, agents.md, writing-agents.md,
-       log-events.md, files.md, performance.md]
+       json-reference.md, log-events.md, files.md, performance.md]
