@@ -19,11 +19,16 @@ _AGO = re.compile(r"\d+[mhdw]")
 _SECONDS = re.compile(r"@?(\d{8,12}(?:\.\d+)?)")
 
 
-def requested_range(request: Request, place: HistoryScope) -> tuple[float, float]:
-    """Return the requested time range. The default is the last day, or the whole period of a `crm report` archive."""
+def requested_range(request: Request, place: HistoryScope, default_s: float | None = None) -> tuple[float, float]:
+    """Return the requested time range.
+
+    Without a start time, it lasts `default_s`, or else one day or the whole period of a `crm report` archive.
+    """
     until = moment(request, "until", place)
     since = moment(request, "since", place)
     until = place.now if until is None else until
+    if since is None and default_s is not None:
+        since = until - default_s
     if since is None:
         since = 0.0 if place.source is not None else until - DAY_S
     if since >= until:

@@ -78,9 +78,7 @@ class IncidentRoutes:
         For a live cluster, the range ends no later than now, so that future time does not count as uptime.
         """
         place = await self._place(request)
-        since, until = (
-            requested_range(request, place) if request.query_params.get("since") else (place.now - _USUAL_S, place.now)
-        )
+        since, until = requested_range(request, place, _USUAL_S)
         if place.source is None:
             until = min(until, place.now)
         return int(since * 1000), await self._gather(request, place, int(since * 1000), int(until * 1000))

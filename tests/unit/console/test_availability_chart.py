@@ -50,7 +50,7 @@ def test_time_without_records_is_not_shown_as_available(tmp_path: Path) -> None:
         )
         assert person.page.count('<rect class="up" x="50.0%"') == 2
         assert "There is no data" not in await person.opens("/history/incidents?since=7d")
-        for query in ("since=40d&until=30d", f"since={now + 86400}&until={now + 2 * 86400}"):
+        for query in ("since=40d&until=30d", "until=30d", f"since={now + 86400}&until={now + 2 * 86400}"):
             assert "There is no data for this period" in await person.opens(f"/history/incidents?{query}")
             assert 'class="up"' not in person.page
 
