@@ -73,6 +73,7 @@ def test_a_draft_is_created_edited_previewed_and_applied_once(program: Program) 
     here = f"drafts/{draft['id']}"
     program.asks("PUT", f"{here}/objects/web", '{"meta.priority": "7"}', content_type="application/json")
     program.asks("PUT", f"{here}/objects/job", "primitive job Stateful", content_type="text/x-crm")
+    assert "Stateful" in program.asks("GET", f"{here}/objects/job", accept="text/x-crm", if_none_match='"0.5"')
     xml = program.asks("GET", f"{here}/objects/job-last", accept="application/xml")
     assert "rsc_order" in xml
     program.asks("DELETE", f"{here}/objects/job-last")
