@@ -72,7 +72,7 @@ def build_and_correct_drift(site: Site, create: str, run: str) -> None:
     assert "node3: standby" in site.do("crm_mon -1")
 
 
-def reinstall_first_host(site: Site, create: str) -> None:
+def reinstall_first_host(site: Site) -> None:
     site.replace("node1")
     site.wait("node1 is fenced", lambda: site.lab.fencings and site["node1"].is_on)
     site.wait_running("vip", but_on="node1", on="node2")
@@ -80,6 +80,9 @@ def reinstall_first_host(site: Site, create: str) -> None:
     site.install(["node1"])
     site.do("install -D -m 600 /lab/id_rsa.pub .ssh/authorized_keys", "node1")
     site.do("rm -rf .ansible/cp", CONTROL)
+
+
+def reject_incomplete_runs(site: Site, create: str) -> None:
     play(site, f"{create} --limit node1", changed=0, error="a cluster may be running on node2, node3")
     closed_port = """-e '{"ansible_port": "{{ 22 if inventory_hostname == \\"node1\\" else 9 }}"}'"""
     play(site, f"{create} {closed_port}", changed=0, error="a cluster may be running", unreachable=2)
@@ -88,17 +91,20 @@ def reinstall_first_host(site: Site, create: str) -> None:
     )
     play(site, create, changed=0, error="add node1 to pacekeeper_replace")
     assert "state: new" in site.do("pacekeeper crm cluster info", "node1")
+
+
+def replace_first_node(site: Site) -> None:
     play(site, block("ansible.md", "the node for one run").text.strip(), changed=1)
     site.says("crm cluster info", "members: node1, node2, node3", on="node1")
 
 
-def remove_node_and_reject_its_own_cluster(site: Site, create: str, engine: str) -> None:
+def remove_node_and_reject_its_own_cluster(site: Site, create: str) -> None:
     site.do("sed /node3/d inventory.ini >two.ini", CONTROL)
     variables = "{pacekeeper_remove: [node3], pacekeeper_apply_options: [--wait, --stop-removed]}"
     play(site, f"ansible-playbook -i two.ini site.yml -e '{variables}'", changed=2)
     site.says("pacekeeper crm cluster info", "state: removed", on="node3")
     site.wait("node3 has finished leaving", lambda: not site.ask("pgrep -f '[f]arewell'", "node3"))
-    site.do(f"pacekeeper crm cluster init -y -n shop --engine {engine}", "node3")
+    site.do("pacekeeper crm cluster init -y -n shop", "node3")
     play(site, create, changed=0, error="node3 is not in one cluster with node1")
     play(site, f"{create} --limit node3", changed=0, error="another cluster may be running")
     site.do("crm cluster stop", "node3")
@@ -115,5 +121,10 @@ def test_role_builds_and_maintains_exactly_one_cluster(engine: str) -> None:
     with machines(4, packages=packages) as site:
         prepare(site, engine)
         build_and_correct_drift(site, create, run)
-        reinstall_first_host(site, create)
-        remove_node_and_reject_its_own_cluster(site, create, engine)
+        reinstall_first_host(site)
+        if engine == "corosync":  # The role's refusals do not depend on the stack.
+            replace_first_node(site)
+            return
+        reject_incomplete_runs(site, create)
+        replace_first_node(site)
+        remove_node_and_reject_its_own_cluster(site, create)
