@@ -17,7 +17,7 @@ from cib.configuration import node_id, nodes, voters
 from cib.document import Document
 from cib.requests import Request
 from cib.status import set_transient_attribute
-from cib.values.attribute_names import promotion_score_name
+from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import is_true
 from crmd.running_drill_record import DrillMark, begin_standby, end_standby
 from host.health.runner import examine
@@ -33,10 +33,12 @@ from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live.node_control import plan_rejoin
 from manage.drill.live.preflight import Readiness, node_readiness
 from manage.drill.live.runner import recent_fencing_test
+from manage.replication.redis_state_collection import check_replication
 from manage.replication.replica_sync_state import Replica, Sync
 from manage.simulation.status_updates import write_changes
 from manage.status.health_finding import WRONG
 from manage.status.model import ClusterStatus
+from manage.status.service_status import read_status_with_services
 from pengine.local_timezone import process_zone
 from pengine.scheduler import schedule
 from pengine.simulation.graph_execution import simulate
@@ -56,6 +58,17 @@ def in_order(names: Sequence[str], status: ClusterStatus, replicas: Sequence[Rep
     services = Counter(hosts.get(name, name) for each in status.services for name in each.nodes)
     dc = status.summary.coordinator.name
     return sorted(names, key=lambda name: (primaries[name], services[name], name == coordinator, name == dc))
+
+
+def promotables(document: Document) -> dict[str, bool]:
+    """Return for each promotable clone or bundle whether it has a primary."""
+    replicas = check_replication(document, is_live=False)
+    promoted = {each.instance.resource for each in replicas if each.instance.is_promoted}
+    return {
+        top.id: any(base_name(each.id) in promoted for each in top.primitives())
+        for top in read_status_with_services(document).resources
+        if any(each.promotable for each in top.primitives())
+    }
 
 
 def standby_to_restore(document: Document, node: str) -> str | None:

@@ -10,7 +10,6 @@ from contextlib import suppress
 
 from cib.errors import CibError
 from cib.requests import Request
-from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError
 from crmd.running_drill_record import START_EVERY_MS, begin_standby, end_standby
 from host.rolling_restart import checks, node_jobs, run_state, service
@@ -190,20 +189,9 @@ class Coordinator:
         requests = []
         if run.standby_before is not None:
             requests = begin_standby(document, run.node, record.standby_set(run.key, len(run.done)))
-            requests += (record.ban_promotion(run.key, name, run.node) for name in self._promotables())
+            requests += (record.ban_promotion(run.key, name, run.node) for name in checks.promotables(document))
         self._enter_next_phase(f"{run.node}: {'entering standby' if requests else 'already in standby'}")
         self._write(requests)
-
-    def _promotables(self) -> dict[str, bool]:
-        """Return for each promotable clone or bundle whether it has a primary."""
-        document = self._backend.parsed()
-        replicas = check_replication(document, is_live=False)
-        promoted = {each.instance.resource for each in replicas if each.instance.is_promoted}
-        return {
-            top.id: any(base_name(each.id) in promoted for each in top.primitives())
-            for top in read_status_with_services(document).resources
-            if any(each.promotable for each in top.primitives())
-        }
 
     def _launch(self) -> None:
         run = self._run
@@ -234,7 +222,8 @@ class Coordinator:
 
     def _roll_back(self, reason: str) -> None:
         """End the standby. A resource that has a new primary keeps its ban, because the node's data is now outdated."""
-        has_primary, bans = self._promotables(), record.bans(self._backend.parsed(), self._run.key)
+        document = self._backend.parsed()
+        has_primary, bans = checks.promotables(document), record.bans(document, self._run.key)
         if requests := self._end_standby():
             self._write([*requests, *record.lift_bans(bans[name] for name in bans if not has_primary.get(name))])
             reason += f". {self._run.node} was taken out of standby again"

@@ -119,6 +119,10 @@ def test_a_failback_waits_until_the_replica_has_the_data(attributes, forced, is_
     assert (risks == []) == is_safe
 
 
+def test_promotion_is_banned_for_the_clone_rather_than_its_primitive():
+    assert checks.promotables(returned_replica({})) == {"dbs": True}
+
+
 @pytest.fixture
 def state(tmp_path, monkeypatch):
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path))
