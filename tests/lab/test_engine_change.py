@@ -55,7 +55,7 @@ def test_stack_switches_in_both_directions_without_downtime() -> None:
         before, ids = read(site.lab.journal), site.do(IDS)
         assert "not in maintenance mode" in site.ask("crm cluster engine corosync -y")
         told = site.do("crm cluster engine corosync --dry-run 2>&1")
-        assert "token 12000" in told
+        assert "a token timeout of 12000 ms" in told
         assert f"node2: id 2, {site['node2'].address}" in told
         site.do("crm maintenance on; systemctl stop heartbeat", "node2")
         assert "(node2) would restart with the old stack" in site.ask("crm cluster engine corosync -y")
