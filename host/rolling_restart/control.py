@@ -159,7 +159,7 @@ def resume(backend: Backend, run: Run, *, force: bool) -> None:
 
 def _save_as_running(backend: Backend, run: Run, text: str) -> None:
     run.known_failures = failure_keys(read_status_with_services(backend.parsed()))
-    run.known_fencings = frozenset(each.key for each in backend.client().fence_history() if each.state.is_over)
+    run.known_fencings = frozenset(each for each in backend.client().fence_history() if each.state.is_over)
     run.state, run.problem, run.since, run.boot_id = "running", "", int(time.time()), run_state.boot_id()
     run.events.append(Event(run.since, text))
     backend.apply([record.update(run.record)])

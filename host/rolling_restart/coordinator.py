@@ -122,7 +122,7 @@ class Coordinator:
         run, client = self._run, self._backend.client()
         yield from new_failures(run.known_failures, status)
         for each in client.fence_history():
-            if each.key not in run.known_fencings and (each.state.failed or each.state.has_fenced(each.action)):
+            if each not in run.known_fencings and (each.state.failed or each.state.has_fenced(each.action)):
                 yield f"fencing of {each.target} failed" if each.state.failed else f"{each.target} was fenced"
         if is_idle:
             present = {run.node, *client.state().members}

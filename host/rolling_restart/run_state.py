@@ -14,6 +14,7 @@ from typing import Literal
 
 import msgspec
 
+from crmd.messages import FenceRecord
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
@@ -63,7 +64,7 @@ class Run(msgspec.Struct, kw_only=True):
     instances: dict[str, int] = {}
     """The number of running instances of each promotable primitive before the current node was drained."""
     known_failures: frozenset[tuple[str, str, str]] = frozenset()
-    known_fencings: frozenset[str] = frozenset()
+    known_fencings: frozenset[FenceRecord] = frozenset()
     events: list[Event] = []
 
     @property

@@ -2,6 +2,7 @@
 
 import os
 import time
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -10,13 +11,16 @@ from cib import operations, schema
 from cib.document import Document
 from cib.errors import CibError
 from crmd import running_drill_record
-from host.rolling_restart import checks, node_jobs, run_state
+from crmd.messages import FenceRecord
+from host.rolling_restart import checks, control, node_jobs, run_state
 from host.rolling_restart.coordinator import Coordinator
 from host.rolling_restart.run_state import Run
 from host.rolling_restart.steps import Act, Job, Observation, decide
 from manage.actions import rolling_restart_record as record
 from manage.common.tool_error import Failure
 from manage.status.node_patching import AWAY, BEGIN, EMPTY, MOVING
+from manage.status.service_status import read_status_with_services
+from stonith.messages import FencingState
 from tests.unit.crmd.stack import cib, dummy
 from tests.unit.crmsh.shell import run as crm
 
@@ -138,6 +142,18 @@ def test_a_run_does_not_continue_after_an_unplanned_or_late_boot(state, node, ag
     Coordinator(replace(RUN, phase="restart", pending=[node], boot_id="old", since=int(time.time()) - age_s)).run()
     assert (run_state.load().state, problem in run_state.load().problem) == ("stopped", True)
     assert (state / "run.json").stat().st_mode & 0o077 == 0
+
+
+def test_only_fencing_during_the_run_is_a_problem(state, monkeypatch):
+    backend, earlier = Mock(), FenceRecord("n1", "reboot", FencingState.SUCCESS, "n2", "n2", "power", "crmd", 100)
+    backend.parsed.return_value = returned_replica({})
+    backend.client().fence_history.return_value = [earlier]
+    control._save_as_running(backend, replace(RUN, events=[]), "started")  # noqa: SLF001
+
+    backend.client().fence_history.return_value = [replace(earlier, target="n2"), earlier]
+    monkeypatch.setattr("host.rolling_restart.coordinator.LiveBackend", lambda: backend)
+    status = read_status_with_services(backend.parsed())
+    assert list(Coordinator(run_state.load())._problems(status, is_idle=False)) == ["n2 was fenced"]  # noqa: SLF001
 
 
 def test_a_damaged_state_file_is_named(state):
