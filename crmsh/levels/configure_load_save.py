@@ -63,7 +63,7 @@ def read_source(name: str) -> bytes:
     elif name.startswith(("http://", "https://", "ftp://")):
         with urlopen(name, timeout=30) as reply:
             data = reply.read(limit + 1)
-            if len(data) <= limit and getattr(reply, "length", 0):
+            if len(data) <= limit and getattr(reply, "length", None):
                 raise CommandError(f"the download of {name} is incomplete")
     elif os.path.isfile(path) and os.path.getsize(path) > limit:
         raise _too_large(name, limit)

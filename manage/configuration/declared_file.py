@@ -106,6 +106,6 @@ class DeclaredFile:
                 raise self.error(name, f"unknown section <{name}>: expected one of {', '.join(SECTION_ORDER)}")
             if sections[name] != 1:
                 raise self.error(name, f"expected one section <{name}>, found {sections[name]}")
-        for (_, name), count in Counter((each.tag, each.get("id")) for each in objects_of(configuration)).items():
+        for (_, name), count in Counter((each.tag, each.get("id", "")) for each in objects_of(configuration)).items():
             if count > 1 and name:
                 raise self.error(name, f"'{name}' is defined twice")
