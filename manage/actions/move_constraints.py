@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
+from manage.actions import rolling_restart_record
 from manage.actions.edit_configuration import ActionError
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy, advise
@@ -143,8 +144,18 @@ def _move_constraints_of(copy: WorkingCopy, resource: str) -> list[Element]:
     They are found even if the resource has since been renamed.
     """
     names = (resource, Nesting.of(copy.root).constraint_target(resource))
-    constraints = children(section_for(copy.document, "rsc_location"))
-    return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]
+    return [each for each in _move_constraints(copy) if each.get("rsc") in names]
+
+
+def _move_constraints(copy: WorkingCopy) -> list[Element]:
+    """Return all move and ban constraints, except the bans with which an unfinished rolling restart protects data."""
+    run = rolling_restart_record.read(copy.document)
+    in_use = set(rolling_restart_record.bans(copy.document, run.key).values()) if run else set()
+    return [
+        each
+        for each in children(section_for(copy.document, "rsc_location"))
+        if each.get("id", "").startswith((_PREFER, _BAN)) and each.get("id") not in in_use
+    ]
 
 
 def parent_scope_notice(copy: WorkingCopy, resource: str) -> str:
@@ -181,8 +192,4 @@ class MoveConstraint(Struct, frozen=True):
 
 def leftovers(copy: WorkingCopy) -> list[MoveConstraint]:
     """Return the constraints that remain from earlier moves and bans."""
-    return [
-        MoveConstraint(element.get("id", ""), element.get("rsc", ""))
-        for element in children(section_for(copy.document, "rsc_location"))
-        if element.get("id", "").startswith((_PREFER, _BAN))
-    ]
+    return [MoveConstraint(each.get("id", ""), each.get("rsc", "")) for each in _move_constraints(copy)]

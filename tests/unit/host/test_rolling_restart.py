@@ -17,7 +17,9 @@ from host.rolling_restart.coordinator import Coordinator
 from host.rolling_restart.run_state import Run
 from host.rolling_restart.steps import Act, Job, Observation, decide
 from manage.actions import rolling_restart_record as record
+from manage.actions.move_constraints import clear, leftovers
 from manage.common.tool_error import Failure
+from manage.configuration.working_copy import WorkingCopy
 from manage.status.node_patching import AWAY, BEGIN, EMPTY, MOVING
 from manage.status.service_status import read_status_with_services
 from stonith.messages import FencingState
@@ -121,6 +123,14 @@ def test_a_failback_waits_until_the_replica_has_the_data(attributes, forced, is_
     assert checks.failback_risks(document, run, []) == []
     risks = checks.failback_risks(document, run, record.lift_bans(record.bans(document, run.key).values()))
     assert (risks == []) == is_safe
+
+
+def test_the_ban_is_a_leftover_that_can_be_cleared_only_after_the_run():
+    document = returned_replica({})
+    for requests, count in (([record.create(document, RUN.record)], 0), (record.erase(RUN.key), 1)):
+        change(document, *requests)
+        copy = WorkingCopy(document.copy().root)
+        assert (len(leftovers(copy)), len(clear(copy, "dbs"))) == (count, count)
 
 
 def test_promotion_is_banned_for_the_clone_rather_than_its_primitive():
