@@ -93,8 +93,8 @@ def unsafe_promotions(run: Run, fates: Sequence[Fate]) -> Iterator[str]:
 
 
 def health_problems(backend: Backend) -> list[str]:
-    """Describe the findings that make `crm cluster health` fail."""
-    found = (each for each in examine(backend)[1] if each.level == WRONG)
+    """Describe the findings that make `crm cluster health` fail, and the monitors whose failure is being tolerated."""
+    found = (each for each in examine(backend)[1] if each.level == WRONG or each.code == "failures.tolerating")
     return [each.remedy.after(each.text) if each.remedy else each.text for each in found]
 
 

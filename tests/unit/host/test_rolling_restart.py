@@ -20,6 +20,7 @@ from manage.actions import rolling_restart_record as record
 from manage.actions.move_constraints import clear, leftovers
 from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
+from manage.status.health_finding import RISK, Finding
 from manage.status.node_patching import AWAY, BEGIN, EMPTY, MOVING
 from manage.status.service_status import read_status_with_services
 from stonith.messages import FencingState
@@ -63,6 +64,12 @@ NO_JOB = Job(exists=False)
 )
 def test_the_next_action(phase, seen, job, expected):
     assert decide(replace(RUN, phase=phase), seen, job)[0] is expected
+
+
+@pytest.mark.parametrize(("code", "count"), [("failures.tolerating", 1), ("failures.tolerated", 0)])
+def test_a_run_waits_while_a_monitor_is_failing(monkeypatch, code, count):
+    monkeypatch.setattr(checks, "examine", lambda _: (None, [Finding.of(RISK, code, "the monitor of db", "")]))
+    assert len(checks.health_problems(None)) == count
 
 
 def change(document, *requests):
