@@ -66,12 +66,14 @@ def _targets(cluster: Cluster, name: str, node: str) -> list[tuple[Resource, Nod
     wanted = find_node(cluster, node, node) if node else None
     if node and wanted is None:
         raise ActionError(exit_codes.NO_SUCH, f"node '{node}' does not exist")
+    replicas = (each for top in cluster.resources for each in top.replicas)
+    hosted = {each.node.name for each in replicas if each.node and wanted in each.container.found.running_on}
     targets = [
         (resource, where)
         for top in cluster.resources
         for resource in _primitives(top, name)
         for where in resource.found.running_on
-        if wanted is None or where is wanted
+        if wanted is None or where is wanted or where.name in hosted
     ]
     if not targets:
         raise ActionError(exit_codes.ERROR, f"cannot reload '{name}': it is not running{f' on {node}' if node else ''}")

@@ -11,10 +11,12 @@ from lab.simulator.scenario import primitive
 from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import inner_name
 from manage.actions.move_and_ban import check_move, move
+from manage.actions.resource_reload import _targets
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import active_nodes
 from pengine.scheduler import schedule
+from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack_element
 
 pytestmark = pytest.mark.simulation
@@ -140,6 +142,13 @@ def test_the_surviving_replica_is_promoted_before_the_empty_one_starts(number, d
 
     assert site.promotions() == site.where("vip") == [hosts[1 - number]]
     assert site.where(f"db@base-{number}") == [hosts[2]]
+
+
+def test_a_reload_on_a_host_includes_the_service_in_its_container():
+    site = Site(bundle())
+    cluster = read_cluster(unpack_element(site.controller("a").document.root), 0)
+    (host,) = site.where("db@base-0")
+    assert [node.name for _, node in _targets(cluster, "db", host)] == ["base-0"]
 
 
 def test_a_score_of_the_spare_host_does_not_outrank_the_surviving_replica():
