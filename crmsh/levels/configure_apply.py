@@ -197,7 +197,10 @@ class _ApplyRun:
         if not self._session.force:
             reject_unmanaged(removals)
             if active:
-                advice = "Stop resources before you remove or rename them, or add --stop-removed"
+                advice = (
+                    "Stop resources before you remove or rename them, or add --stop-removed. Entering or leaving a "
+                    "bundle or a globally unique clone counts as renaming"
+                )
                 raise CommandError(f"{self._file.name} was not applied: {not_configured(active)}. {advice}")
         elif names := [*active, *removals.unmanaged]:
             self._warn([predict_removal(names, change.document).of_all])

@@ -23,6 +23,7 @@ from manage.cib_backend import Backend, BackendError, read_cib
 from manage.configuration.commit import Conflict, commit, rebased
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
+from manage.status.reader import read_status
 from manage.status.service_status import read_status_with_services
 
 ATTEMPTS = 10
@@ -45,8 +46,12 @@ def removals_of(change: WorkingCopy) -> Removals:
         {each.get("id") for each in root.iter("primitive", "bundle")}
         for root in (configuration_in(change.base), change.root)
     )
-    found, gone = Removals(), before - after
-    if not gone or change.base.find("status/node_state") is None:
+    found = Removals()
+    if change.base.find("status/node_state") is None:
+        return found
+    old, new = _distinct_instances(change.base), _distinct_instances(change.cib)
+    gone = {name for name in before if name and (name not in after or old.get(name) != new.get(name))}
+    if not gone:
         return found
     status = read_status_with_services(Document(change.base))
     unknown = {name for each in status.services if each.state == "unknown" for name in each.resources}
@@ -63,6 +68,21 @@ def removals_of(change: WorkingCopy) -> Removals:
             else:
                 found.running.append(name)
     return Removals(*(list(dict.fromkeys(each)) for each in (found.running, found.unmanaged, found.fence_devices)))
+
+
+def _distinct_instances(cib: Element) -> dict[str, tuple[str, bool]]:
+    """Map each primitive in a bundle or globally unique clone to its bundle's ID and whether instances are numbered.
+
+    If either value changes, the cluster treats the running instances as removed, although the primitive keeps its ID.
+    """
+    parents = {each.get("id"): each.tag for each in configuration_in(cib).iter("bundle", "clone", "master")}
+    found = {}
+    for top in read_status(Document(without_status(cib))).resources if parents else ():
+        bundle = top.id if parents.get(top.id) == "bundle" else ""
+        for each in top.primitives():
+            if bundle or (top.id in parents and each.unique):
+                found[base_name(each.id)] = bundle, each.unique
+    return found
 
 
 def reject_unmanaged(removals: Removals) -> None:

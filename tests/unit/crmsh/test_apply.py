@@ -282,6 +282,19 @@ def test_a_resource_that_cannot_start_is_an_outage(site: Site, line: str, resour
     assert f"{resource} would be down" in site.apply(f"{SITE}{line}\n", "--check", force=True).err
 
 
+@pytest.mark.parametrize(
+    "parent", ["clone c x meta globally-unique=true", "bundle c podman image=i network control-port=3122 primitive x"]
+)
+def test_a_running_resource_stops_before_its_instances_are_replaced(site: Site, parent: str) -> None:
+    plain = SITE + "primitive x Dummy\n"
+    site.changes(plain)
+    site.start()
+    assert "x is running" in site.rejects(plain + parent)
+    plan = site.apply(plain + parent, "--check --stop-removed").out
+    assert plan.index("will stop x") < plan.index("will start x")
+    site.changes(plain + "clone c x")
+
+
 def test_a_running_bundle_is_not_removed(site: Site) -> None:
     site.changes(SITE + "bundle box podman image=i\n")
     site.start()
