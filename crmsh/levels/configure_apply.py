@@ -147,7 +147,7 @@ class _ApplyRun:
     def _prepare(self, cib: Element) -> WorkingCopy | None:
         """Compute, show and check the change to a CIB. This is repeated if the CIB changes before the write."""
         report, is_first = self._report, self._first_cib is None
-        plan = plan_apply(self._file, cib, discard=self._given.has("discard"))
+        plan = plan_apply(self._file, cib, discard=self._given.has("discard"), obscure=self._session.obscured)
         if self._first_cib is None:
             self._first_cib = cib
         elif plan.change is not None:

@@ -14,6 +14,7 @@ from manage.configuration.sections import configuration_in, object_id, section_f
 from manage.configuration.undeclared_values import OperatorState, UndeclaredValues
 from manage.configuration.value_owners import owned_constraints, owned_values
 from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import PATTERNS
 
 _ORDERED_SECTIONS = ("crm_config", "rsc_defaults", "op_defaults")
 """The sections in which a later object overrides an earlier one."""
@@ -29,7 +30,9 @@ class ApplyPlan(Struct, frozen=True):
     notices: list[str]
 
 
-def plan_apply(file: DeclaredFile, cib: Element, *, discard: bool = False) -> ApplyPlan:
+def plan_apply(
+    file: DeclaredFile, cib: Element, *, discard: bool = False, obscure: tuple[str, ...] = PATTERNS
+) -> ApplyPlan:
     """Return the changes that would make the CIB match a configuration file, without applying them.
 
     Operational settings that administrators made in the cluster are kept unless `discard` is true. Raises Failure.
@@ -37,7 +40,7 @@ def plan_apply(file: DeclaredFile, cib: Element, *, discard: bool = False) -> Ap
     current, wanted = configuration_in(cib), file.build(cib)
     _match_nodes(file, wanted, current)
     order = [key for key, each in top_objects(wanted.root).items() if key[0] in _ORDERED_SECTIONS and len(each)]
-    values = UndeclaredValues(current, wanted)
+    values = UndeclaredValues(current, wanted, obscure)
     values.keep_for_apply(discard=discard)
     old, new = top_objects(current), top_objects(wanted.root)
     different = _different(old, new, significant_ids(wanted.root))

@@ -24,7 +24,7 @@ from manage.configuration.value_owners import (
     owned_values,
 )
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.secret_values import shown
+from manage.language.secret_values import PATTERNS, shown
 from manage.language.xml_building import Context
 
 
@@ -56,7 +56,8 @@ class UndeclaredValues:
     The values are copied from the current configuration, `old`, into the file's configuration, `new`.
     """
 
-    def __init__(self, old: Element, new: WorkingCopy) -> None:
+    def __init__(self, old: Element, new: WorkingCopy, obscure: tuple[str, ...] = PATTERNS) -> None:
+        self._obscure = obscure
         self._old, self._new, self._document = old, new, new.document
         self._values = list(owned_values(old))
         self._holders = holders_of(new.root)
@@ -108,7 +109,7 @@ class UndeclaredValues:
             has_fixed_id = is_option or each.pair.get("id") in self._significant
             if each.owner is Owner.CLUSTER or each.key in of_cluster:
                 self._document.remove(each.pair)
-                self.ignored += [_state_of(each, each.holder).text] if is_new else []
+                self.ignored += [_state_of(each, each.holder, self._obscure).text] if is_new else []
             elif not has_fixed_id and each.plain_id:
                 self._document.set_attribute(each.pair, "id", each.applied_id if is_new else each.plain_id)
         for constraint, owner in owned_constraints(self._new.root).items():
@@ -201,10 +202,9 @@ class UndeclaredValues:
             else:
                 self.lost += state
 
-    @staticmethod
-    def _report(states: list[OperatorState], value: OwnedValue, holder: Holder | None = None) -> None:
+    def _report(self, states: list[OperatorState], value: OwnedValue, holder: Holder | None = None) -> None:
         if value.owner not in (Owner.CLUSTER, Owner.AUTOMATIC) and not value.is_neutral:
-            states.append(_state_of(value, holder or value.holder))
+            states.append(_state_of(value, holder or value.holder, self._obscure))
 
     def _free_id(self, wanted: str) -> str:
         self._ids.given.add(found := self._ids.free_id(wanted))
@@ -227,10 +227,10 @@ class UndeclaredValues:
         return Nesting.of(self._old)
 
 
-def _state_of(value: OwnedValue, holder: Holder) -> OperatorState:
+def _state_of(value: OwnedValue, holder: Holder, obscure: tuple[str, ...]) -> OperatorState:
     return OperatorState(
         "secret" if value.owner is Owner.SECRET else "setting" if value.owner is Owner.OPERATOR else "attribute",
         holder[1] or holder[0],
         value.name,
-        shown(value.name, value.value),
+        shown(value.name, value.value, obscure),
     )

@@ -142,6 +142,12 @@ def test_members_of_a_renamed_group_stay_stopped(site: Site) -> None:
     assert site.show("vip web").count("target-role=Stopped") == 2
 
 
+def test_kept_values_are_masked_by_the_obscure_pattern(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("crmsh.levels.command_framework.ShellSession.obscured", ("pin",))
+    site.crm("node attribute n1 set pin 4711")
+    assert "keeping pin=****** of n1" in site.matches(SITE).err
+
+
 def test_a_secret_survives_even_a_discard(site: Site) -> None:
     site.crm("resource param db set passwd lrm://")
     ran = site.changes(SITE.replace("params fake=1", ""), "--discard-operator-state")
