@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, clone, ids_in, tag_of
@@ -146,17 +147,25 @@ class UndeclaredValues:
     def _departed_members(self, value: OwnedValue) -> list[str]:
         """Return the primitives that would lose an inherited value because they leave the group or clone that sets it.
 
-        This also happens when the group or clone is renamed.
+        This also happens when the group or clone is renamed. Values that the file overrides are added to `lost`.
         """
-        parent, found = value.holder[1], []
-        for name in self._old_nesting.primitives(parent):
-            lineage = (*self._nesting.containers(name), name)
-            if name not in self._nesting or parent in lineage:
+        found = []
+        for name in self._departed(value.holder[1]):
+            if value.name in values_of([self._old_nesting[name]], "meta_attributes"):
                 continue
-            has_own = value.name in values_of([self._old_nesting[name]], "meta_attributes")
-            if not has_own and not self._is_contradicted(lineage, value):
+            if self._is_contradicted((*self._nesting.containers(name), name), value):
+                self._report(self.lost, value, ("resource", name))
+            else:
                 found.append(name)
         return found
+
+    def _departed(self, parent: str) -> list[str]:
+        """Return the primitives that leave a group, clone or bundle but remain in the configuration."""
+        return [
+            name
+            for name in self._old_nesting.primitives(parent)
+            if name in self._nesting and parent not in (*self._nesting.containers(name), name)
+        ]
 
     def _is_contradicted(self, resources: tuple[str, ...], value: OwnedValue) -> bool:
         return any(self._declared(("resource", name), value) not in (None, value.value) for name in resources)
@@ -199,6 +208,7 @@ class UndeclaredValues:
                 kept.set("rsc", self._nesting.constraint_target(resource))
                 self._document.insert(section_for(self._document, "rsc_location"), kept)
                 self.kept += state
+                self.lost += [replace(each, object=member) for each in state for member in self._departed(resource)]
             else:
                 self.lost += state
 

@@ -136,6 +136,13 @@ def test_an_earlier_start_of_a_member_does_not_defeat_the_file(site: Site) -> No
     assert "Started" not in site.show()
 
 
+def test_state_that_a_member_loses_by_leaving_its_group_is_reported(site: Site) -> None:
+    site.crm("resource ban site n1", "resource stop site")
+    ran = site.changes(SITE.replace("vip web", "vip").replace("web Dummy", "web Dummy meta target-role=Started"))
+    assert "overrides the constraint cli-ban-site-on-n1 of web" in ran.err
+    assert "overrides target-role=Stopped of web" in ran.err
+
+
 def test_members_of_a_renamed_group_stay_stopped(site: Site) -> None:
     site.crm("resource stop site")
     site.changes(SITE.replace("site", "shop"))
