@@ -193,6 +193,12 @@ class _ApplyRun:
 
     def _check_removals(self, change: WorkingCopy) -> None:
         removals = removals_of(change)
+        can_stop = self._backend.live or self._is_check or self._session.dry_run
+        if removals.running and self._given.has("stop-removed") and not can_stop:
+            raise CommandError(
+                f"apply: cannot stop {', '.join(removals.running)}, because {self._backend.name} is not a running "
+                "cluster. Apply the file to the live cluster, or use --check"
+            )
         active = [] if self._given.has("stop-removed") else [*removals.running, *removals.fence_devices]
         if not self._session.force:
             reject_unmanaged(removals)

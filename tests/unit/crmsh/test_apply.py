@@ -236,6 +236,7 @@ def test_running_resources_are_removed_only_on_request_and_unmanaged_ones_are_no
     renamed = SITE.replace("db", "sql")
     assert "db is running but not in the new configuration" in site.rejects(renamed)
     assert "--stop-removed" in site.rejects(renamed, "--check")
+    assert "cannot stop db" in site.rejects(renamed, "--stop-removed")
     plan = site.apply(renamed, "--check --stop-removed").out
     assert plan.index("will stop db") < plan.index("will start sql")
     site.crm("resource unmanage db")
