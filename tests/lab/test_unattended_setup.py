@@ -56,6 +56,7 @@ def test_commands_can_be_repeated_and_nodes_join_in_standby(engine: str) -> None
         assert join(site, "node1", site.do("cat invitation", "node2"))["result"] == "unchanged"
 
         # A remote node, with the same token and with a new one.
+        site.ask("systemctl disable --now corosync", "node3")
         invitation = site.do("crm cluster add --remote node3", "node2")
         assert [join(site, "node3", invitation)["result"] for _ in range(2)] == ["changed", "unchanged"]
         assert join(site, "node3", site.do("crm cluster add --remote node3", "node2"))["result"] == "unchanged"

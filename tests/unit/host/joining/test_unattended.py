@@ -84,8 +84,8 @@ def test_only_the_unchanged_initial_cib_counts_as_unconfigured() -> None:
         ("n/2=10.0.0.2", "a node name"),
         ("N1=10.0.0.2", "n1 is given twice"),
         ("n2=10.0.0.1", "10.0.0.1 is given twice"),
-        ("n2=10.0.0.2,10.1.0.2", "the same number"),
-        ("n2=fd00::2", "families"),
+        ("n2=10.0.0.2,10.1.0.2", "as many addresses"),
+        ("n2=fd00::2", "IPv4 and IPv6"),
     ],
 )
 def test_bad_node_lists_are_rejected(second: str, error: str) -> None:
