@@ -118,7 +118,7 @@ def test_machines_boot_in_any_order_from_the_same_user_data(engine: str) -> None
         first_boot("node1")
         site.wait_online()
         assert site.wait_running("service", on="node1") == "node2"
-        assert not any("conflicting" in said for said in site.everywhere("crm_mon -1; crm cluster health || true"))
+        assert not any("cib divergences" in said for said in site.everywhere("crm_mon -1; crm cluster health || true"))
 
         new = site.add()
         site.install([new])
