@@ -175,11 +175,9 @@ def abort(backend: Backend) -> tuple[Progress, list[str]]:
     if found.phase in ("update", "restart"):
         warnings.append(f"an update, restart or reboot that has begun on {found.node} is not interrupted")
     if checks.standby_to_restore(document, found.node) is None:
-        if bans:
-            backend.apply(record.lift_bans(bans))
         remedy = advise("Check the node, then bring it online", "crm node online", found.node)
         warnings.append(remedy.after(f"{found.node} stays in standby"))
-    elif bans:
+    if bans:
         remedy = advise("When its replicas are in sync, allow promotion", "crm configure delete", *bans)
         warnings.append(remedy.after(f"resources cannot be promoted on {found.node}"))
     return Progress("aborted", found.coordinator, found.node, found.phase), warnings

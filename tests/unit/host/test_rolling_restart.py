@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from cib import operations, schema
 from cib.document import Document
 from cib.errors import CibError
+from cib.property_requests import set_node_attribute
 from crmd import running_drill_record
 from crmd.messages import FenceRecord
 from host.rolling_restart import checks, control, node_jobs, run_state
@@ -171,6 +172,15 @@ def test_only_fencing_during_the_run_is_a_problem(state, monkeypatch):
     monkeypatch.setattr("host.rolling_restart.coordinator.LiveBackend", lambda: backend)
     status = read_status_with_services(backend.parsed())
     assert list(Coordinator(run_state.load())._problems(status, is_idle=False)) == ["n2 was fenced"]  # noqa: SLF001
+
+
+def test_an_abort_keeps_the_ban_of_a_node_in_standby(state):
+    document = returned_replica({})
+    change(document, record.create(document, RUN.record), set_node_attribute("n2", "standby", "on"))
+    backend = Mock(parsed=lambda: document, apply=lambda requests: change(document, *requests))
+    standby, ban = control.abort(backend)[1]
+    assert "crm node online n2" in standby
+    assert f"crm configure delete {record.bans(document, RUN.key)['dbs']}" in ban
 
 
 def test_a_damaged_state_file_is_named(state):
