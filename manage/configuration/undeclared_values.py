@@ -135,7 +135,11 @@ class UndeclaredValues:
             found = []  # The name now belongs to a group or clone, whose members have no such secret file.
         if kind == "resource" and value.is_neutral:
             # An earlier `resource start` of a member must not defeat the file's value for its group.
-            return [] if self._is_contradicted(self._nesting.containers(name), value) else found
+            if self._is_contradicted(self._nesting.containers(name), value):
+                return []
+            if self._declared(("rsc_defaults", ""), value) not in (None, value.value):
+                self.kept += [_state_of(value, each, self._obscure) for each in found]
+            return found
         if kind == "resource" and value.owner is Owner.OPERATOR:
             found += [("resource", each) for each in self._departed_members(value)]
             if self._is_contradicted((*self._nesting.members(name), *self._nesting.primitives(name)), value):

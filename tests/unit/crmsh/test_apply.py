@@ -143,6 +143,11 @@ def test_state_that_a_member_loses_by_leaving_its_group_is_reported(site: Site) 
     assert "overrides target-role=Stopped of web" in ran.err
 
 
+def test_operator_state_that_overrides_a_default_of_the_file_is_listed(site: Site) -> None:
+    site.crm("resource unmanage site", "resource manage site")
+    assert "keeping is-managed=true of site" in site.changes(SITE + "rsc_defaults more: is-managed=false\n").err
+
+
 def test_members_of_a_renamed_group_stay_stopped(site: Site) -> None:
     site.crm("resource stop site")
     site.changes(SITE.replace("site", "shop"))
