@@ -36,6 +36,7 @@ def test_peer_status_names_its_source_and_updates_live(
 ) -> None:
     monkeypatch.setattr("console.web.event_stream.TICK_S", 0.1)
     monkeypatch.setattr("console.web.peer_status._KEPT_S", 0)
+    monkeypatch.setattr("console.web.peer_status.FRESH_S", 3600)  # The fake peer never refreshes its status.
     other = vars(console.here.subjects)["_peers"] = Other(tmp_path / "cib.xml")
     console.do(console.here.controller.stop)
     console.do(console.here.controller.hang_up)
