@@ -116,6 +116,19 @@ def _finish_remote_nodes(cluster: Cluster) -> None:
             update_remote_state(cluster, node)
         if cluster.state.as_run and node.is_lost_and_drained:
             node.online = False
+        if cluster.state.as_run and _is_deleted(node):
+            node.unclean = False
+
+
+def _is_deleted(node: Node) -> bool:
+    """Return whether a remote node is known only from the history of a deleted connection that is cleanly stopped.
+
+    Members that are in standby or offline keep that history. It is no reason for startup fencing.
+    """
+    connection = node.connection
+    if connection is None or not connection.removed or node.history_unpacked or node.reset:
+        return False
+    return connection.found.orig_role == STOPPED and not connection.found.failed
 
 
 def _apply_recorded_remote_state(cluster: Cluster, node: Node, connection: Resource) -> None:
