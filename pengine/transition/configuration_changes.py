@@ -50,6 +50,8 @@ def check_configuration_changes(cluster: Cluster, *, floating: bool = False) -> 
             if not namesakes.all or not entries:
                 continue
             candidates = namesakes.all if floating else namesakes.concerned(history, node)
+            if history.id in cluster.removed_instances:
+                candidates = [cluster.removed_instances[history.id]]
             if not candidates:
                 continue
             resources = [resource for resource in candidates if has_floating_address(cluster, resource) == floating]
@@ -106,7 +108,7 @@ def _check_history(
             is_in_use = cluster.state.as_run and any(
                 not other.removed and node.index in other.found.known_on for other in resources
             )
-            if resource.top().settings.unique and not is_in_use:
+            if resource.top().settings.unique and not is_in_use and not _has_active_guest(cluster, resource):
                 schedule_cleanup(cluster, resource, node, False)
             continue
         if node not in resource.found.running_on:
@@ -116,6 +118,15 @@ def _check_history(
         if not is_same_agent(resource, history):
             _replace_agent(cluster, resource, node)
         _check_entries(cluster, resource, node, entries)
+
+
+def _has_active_guest(cluster: Cluster, resource: Resource) -> bool:
+    """Return whether a resource is the connection to a removed container or virtual machine that has not stopped yet.
+
+    Without the connection's history, the scheduler would ignore the guest node and the resources that are active in it.
+    """
+    launcher = resource.launcher if cluster.state.as_run and resource.is_connection else None
+    return launcher is not None and launcher.removed and bool(launcher.found.running_on)
 
 
 def _check_last_failures(cluster: Cluster, node: Node, history: ResourceHistory, resources: list[Resource]) -> None:

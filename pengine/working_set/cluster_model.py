@@ -432,6 +432,7 @@ class Cluster:
         "printed_texts",
         "quorate",
         "quorum_policy",
+        "removed_instances",
         "removed_launched",
         "resources",
         "restart_containers",
@@ -532,6 +533,8 @@ class Cluster:
         """Live migrations that may have reached their target, as (resource, source node name, target node)."""
         self.outdated_probes: list[tuple[Resource, Node]] = []
         """Probes to repeat, because they ran while a lost node could still have migrated the resource to their node."""
+        self.removed_instances: dict[str, Resource] = {}
+        """Former globally unique instances of clones that are now anonymous. `by_id` holds the new instances."""
         self.removed_launched: list[tuple[Resource, str]] = []
         """Removed resources whose launcher has not been found yet, each with the launcher's id."""
         self.ledger = Ledger()

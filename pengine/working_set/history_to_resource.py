@@ -17,6 +17,8 @@ from pengine.working_set.score_change_log import ban_everywhere
 
 def find_history_owner(cluster: Cluster, node: Node, history: ResourceHistory) -> Resource | None:
     """Return the resource or clone instance that an operation history belongs to, or None."""
+    if _was_unique(cluster, history.id):
+        return cluster.removed_instances.get(history.id)
     if cluster.departing:
         departing = cluster.departing.get((base_name(history.id), node.index))
         if departing is not None:
@@ -39,12 +41,23 @@ def configured_resource(cluster: Cluster, node: Node, name: str) -> Resource | N
     Return None if it was removed from the configuration, or belongs to a bundle replica beyond the configured number.
     """
     resource = _named_primitive(cluster, node, name)
-    if resource is None:
+    if resource is None or _was_unique(cluster, name):
         return None
     top = resource.outermost()
     surplus = (each for each in top.replicas if each.offset >= top.settings.clone_max)
     is_surplus = any(resource in (each.ip, each.container, each.connection, each.child) for each in surplus)
     return None if top.removed or is_surplus else resource
+
+
+def _was_unique(cluster: Cluster, name: str) -> bool:
+    """Return whether a history's name has an instance number although the primitive is now in an anonymous clone.
+
+    The clone must not adopt such an instance. Its actions have no number, so a stop would leave the instance running.
+    """
+    if ":" not in name or not cluster.state.as_run or base_name(name) == name:
+        return False
+    first = cluster.by_id.get(f"{base_name(name)}:0")
+    return first is not None and first.anonymous()
 
 
 def _named_primitive(cluster: Cluster, node: Node, name: str) -> Resource | None:
@@ -181,10 +194,15 @@ def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> 
         parameters=EMPTY_BLOCK,
         utilization=EMPTY_BLOCK,
     )
+    was_unique = _was_unique(cluster, history.id)
     # A group or clone may now have this id, but the history belongs to a former primitive.
-    cluster.by_id.pop(history.id, None)
+    configured = cluster.by_id.pop(history.id, None)
     resource = build_resource(cluster, definition, None, None)
     assert resource is not None
+    if was_unique:
+        cluster.removed_instances[history.id] = cluster.by_id.pop(history.id)
+        if configured is not None:
+            cluster.by_id[history.id] = configured
     mark_removed(resource)
     cluster.resources.append(resource)
     if history.standard == "ocf" and history.provider == "pacemaker" and history.type == "remote":
