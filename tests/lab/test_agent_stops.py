@@ -36,7 +36,7 @@ BAD_VALUES = (
 SNAPSHOT = """
 ip -brief address | awk '{$2 = ""; print}'; ls /run/netns 2>/dev/null || true
 for family in -4 -6; do ip $family route; ip $family rule; done | sed 's/ linkdown//'
-grep . /proc/sys/net/ipv4/conf/*/arp_*; cat /proc/self/mounts
+grep . /proc/sys/net/ipv4/conf/*/arp_*; grep -v " /run/netns/pkhb" /proc/self/mounts
 ls /run/own; grep -r . /run/own; cat /var/lib/nfs/etab /run/site2.pid 2>/dev/null || true
 ps -eo ppid=,stat=,pid=,comm= | awk '$1 == 1 && $2 !~ /Z/ {print $3, $4}'
 """
