@@ -24,6 +24,7 @@ GIVEN_ON = {
     "manage/drill/random_drill.py: os.environ",
     "manage/agents/agent_process.py: os.environ",
     "host/joining/remoted_control.py: os.environ",
+    "host/rolling_restart/service.py: os.environ",
 }
 """A program that is started inherits the environment; nothing else of ours reads these."""
 
