@@ -122,7 +122,8 @@ def test_stopped_and_retained_resources_are_not_listed(cib: Path) -> None:
     [
         (
             (),
-            "because the cluster does not stop resources while stonith-enabled is true and no fence device is configured",
+            "because the cluster does not stop resources "
+            "while stonith-enabled is true and no fence device is configured",
         ),
         ((NO_FENCING, "property maintenance-mode=true"), "until maintenance-mode ends"),
         ((NO_FENCING, "property stop-orphan-resources=false"), "because of stop-removed-resources=false"),
