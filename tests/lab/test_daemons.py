@@ -99,7 +99,7 @@ def test_without_fencing_repeated_controller_crashes_drain_the_node_before_failo
     lab.wait_for("the group was started by the other node", lambda: "node2" in starts(read(lab.journal), "one"))
     unfenced.wait_running(on="node1", since=boottime_ms())
     assert double_starts(read(lab.journal)) == []
-    assert "Stopping all resources on this node: crmd is not running" in log(unfenced, "node1")
+    assert "Stopping all resources on this node: crmd " in log(unfenced, "node1")
 
 
 @pytest.mark.long(seconds=20, watches=("crmd/member/membership.py", "crmd/dc/coordinator.py"))

@@ -67,7 +67,7 @@ def test_connection_exhaustion_blocks_neither_root_nor_agents(make_cluster: Clus
         said(node, "crm configure clone roles two-roles meta promotable=true")
         lab.wait_for("the agents' scores are there", lambda: "Promoted: [ " in said(node, "crm_mon -1"))
     (line,) = log_of(node, "tool.no_room")
-    assert re.search(rf"uid{READER} .* door=crmd.socket uid={READER} pid=\d+ program=", line)
+    assert re.search(rf"uid{READER}: .* door=crmd.socket uid={READER} pid=\d+ program=", line)
 
 
 def test_log_and_history_record_the_user(make_cluster: ClusterMaker) -> None:
