@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from ipc.version import VERSION
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.recovery_checks import ALARMS
 from tests.lab.conftest import KEYS, cib, ha_cf
@@ -53,7 +54,8 @@ def await_rest(lab: Lab, *running: str) -> None:
 
 
 def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
-    """Everything is there on both nodes, and nothing complained."""
+    """Check that both nodes have the stored state and logged no error. The new DC records its own version."""
+    configured = configured.replace("dc-version=0.1.0", f"dc-version={VERSION}")
     for name, node in lab.nodes.items():
         assert said(lab, "crm configure show", name) == configured
         assert node.file(SECRET.format(secret_of)).read_text().strip() == "hidden-value"
