@@ -178,6 +178,8 @@ def test_helper_process_is_reused_until_an_agent_leaves_children_or_the_containe
         staying.run("status")
         assert len({staying.leader_of(action) for action in ("status", "status", "promote")}) == 1
         (leader,) = {staying.leader_of("status"), staying.leader_of("status")} - {staying.leaders[2]}
+        # The helper releases the operation's output pipes just after it has reported the result.
+        staying.until(lambda: {os.readlink(f"/proc/{leader}/fd/{number}") for number in (1, 2)} == {os.devnull})
         held = sorted(os.readlink(each).partition(":")[0] for each in Path(f"/proc/{leader}/fd").iterdir())
         assert [Path(each).name for each in held] == ["null", "null", "null", "statm", "anon_inode", "socket"]
     staying.until(lambda: not Path(f"/proc/{leader}").exists())
