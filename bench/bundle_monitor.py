@@ -1,17 +1,16 @@
-"""The time of a monitor of a small shell agent inside a podman bundle.
+"""Measures the monitor latency of a small shell agent inside a Podman bundle.
 
 usage: python -m bench.bundle_monitor [--monitors N] [--only ours|peer] [--peer-remoted FILE]
 
-One node; both get the same image, which has pacemaker-remoted, and the same configuration. There are two figures:
+Both products run on one node with the same image and configuration. Two values are measured:
 
-- The `exec-time` that each records in the CIB, in whole milliseconds: from its executor's launch of the agent until its
-  end. Only a monitor's first result is recorded, so each measurement is of a monitor with another interval.
-- The time from one run to the next at an interval of 1 ms, by one clock outside of both: the agent writes into a pipe.
-  This has all that an executor does before and after, and a pause: Pacemaker's lasts that 1 ms, ours until the next
-  whole millisecond.
+- The `exec-time` in the CIB, in whole milliseconds. Only a monitor's first result is recorded, so each sample uses a
+  different interval.
+- The period of a monitor with a 1 ms interval, timed externally through a pipe. It includes the executor's overhead and
+  the pause, which is 1 ms for Pacemaker and lasts until the next whole millisecond for Pacekeeper.
 
-Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run. Without it ours
-is measured alone, in an image that lacks it.
+Debian's pacemaker-remote package conflicts with pacemaker, so it is downloaded and unpacked into the image. If that
+fails, only Pacekeeper is measured.
 """
 
 import argparse
@@ -26,18 +25,18 @@ from typing import NamedTuple
 from lxml import etree
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
-from bench.ours import Ours
-from bench.peer import Peer, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, versions
 from bench.peer_remoted import peer_remoted
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from lab.namespaces import containers
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
 
 NODE = "node1"
 FIRST_INTERVAL_S = 600
-LOOK_S = 0.5
-"""Long enough for a monitor to be over before a tool takes part of the processor."""
+POLL_S = 0.5
+"""The polling interval. It lets a monitor finish before a query competes for the CPU."""
 LIMIT_S = 40
 ROUNDS = 500
 AGENT = """#!/bin/sh
@@ -51,31 +50,31 @@ esac
 
 
 class Figures(NamedTuple):
-    """In milliseconds."""
+    """The recorded execution times and the observed monitor periods, in milliseconds."""
 
     recorded: list[float]
     whole: list[float]
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it should."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(
         prog="python -m bench.bundle_monitor", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--monitors", type=int, default=20)
     parser.add_argument("--only", choices=("ours", "peer"))
-    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="in the place of Debian's")
+    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="use this pacemaker-remoted binary")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or containers.missing():
-        say(f"left out: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(f"{machine()}\n{options.monitors} monitors")
+    print_line(f"{machine()}\n{options.monitors} monitors")
     with peer_remoted(options.peer_remoted) as daemon:
         reason = daemon if isinstance(daemon, str) else ""
         image = _image(None if reason else Path(daemon))
     if options.only != "ours":
-        say(f"left out: Pacemaker and Corosync: {reason}" if reason else versions())
+        print_line(f"skipped: Pacemaker and Corosync: {reason}" if reason else versions())
     ours = peer = Figures([], [])
     try:
         if options.only != "peer":
@@ -91,9 +90,9 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"bundle_monitor: {error}\n")
         return 1
-    names = ("exec-time of a monitor, ms", "from one to the next, ms")
+    names = ("exec-time of a monitor, ms", "monitor period, ms")
     rows = [(name, cell(we), cell(they), ratio(we, they)) for name, we, they in zip(names, ours, peer, strict=True)]
-    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker takes"), *rows]))
+    print_line("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker / Pacekeeper"), *rows]))
     return 0
 
 
@@ -119,7 +118,7 @@ def _measure(cluster: Ours | Peer, image: bytes, count: int) -> Figures:
             _configure(cluster, f"{interval_s}s", seen)
             times.append(_exec_time(cluster, interval_s))
         _configure(cluster, "1ms", seen)
-        return Figures(times[1:], _rounds(runs.fileno()))  # The first shares the processor with the container's start.
+        return Figures(times[1:], _rounds(runs.fileno()))  # The first monitor competes with the container's start.
 
 
 def _rounds(runs: int) -> list[float]:
@@ -136,13 +135,13 @@ def _exec_time(cluster: Ours | Peer, interval_s: int) -> int:
     path = f".//lrm_resource[@id='small']/lrm_rsc_op[@interval='{interval_s * 1000}'][@rc-code='0'][@op-status='0']"
     deadline = time.monotonic() + LIMIT_S
     while time.monotonic() < deadline:
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
         entry = etree.fromstring(_cibadmin(cluster, "--query").encode()).find(path)
         if entry is not None:
             return int(entry.attrib["exec-time"])
     status = ("crm_mon", "-1", "--inactive")
     seen = cluster.tool(NODE, *status) if isinstance(cluster, Peer) else cluster.lab[NODE].run(status).stdout
-    raise LabError(f"no monitor succeeds in the bundle:\n{seen}")
+    raise LabError(f"no monitor succeeded in the bundle:\n{seen}")
 
 
 def _cibadmin(cluster: Ours | Peer, *arguments: str) -> str:

@@ -1,12 +1,14 @@
-"""How fast the CIB takes writes and answers questions, in small and in very large documents.
+"""Measures CIB write throughput and query latency with small and large documents.
 
 usage: python -m bench.cib_writes [--primitives 4,100,1500] [--seconds N] [--ahead]
 
-Three nodes on loopback, without root (about 3 KB, 64 KB of configuration and 2.7 MB with history, by default). Clients
-are at the DC's node. Status: one node attribute changes; configuration: one parameter of a resource changes, which is
-answered when a majority has it on disk. Visible: from sending a status write until subscribers of all three nodes have
-it. Tools: one call of `cibadmin --modify` after the other; RECORDED has what the real ones did in the same way, where
-status or configuration makes no difference.
+Three nodes run on loopback addresses, which needs no root. The default sizes are about 3 KB and 64 KB of configuration,
+and 2.7 MB with history. Clients connect on the DC's node. The columns are:
+
+- status: a node attribute update
+- config: a resource parameter change, acknowledged when a majority has it on disk
+- visible: the time until subscribers on all three nodes have received a status update
+- by tools: sequential `cibadmin --modify` calls; Pacemaker's recorded rates apply to both kinds of write
 """
 
 import argparse
@@ -22,19 +24,19 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.generated import probed, quiet
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
 from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import ApplyCib, CibApplied, CibChanged, ClusterState
 from crmd.wire import decode_reply, encode
-from ipc.blocking import BlockingConnection
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection
 from lab.loopback import LoopbackCluster, free_port
 from lab.namespaces.node import COMMANDS, LabError
 
-RECORDED = "tools of Pacemaker on three nodes, recorded: 38/s at 3 KB, 24/s at 64 KB, 0.6/s at 2.7 MB"
+RECORDED = "recorded rates of Pacemaker's tools on three nodes: 38/s at 3 KB, 24/s at 64 KB, 0.6/s at 2.7 MB"
 ADDRESSES = {"node1": "127.0.0.93", "node2": "127.0.0.94", "node3": "127.0.0.95"}
 SETTINGS = "keepalive 200ms\ndeadtime 10\nwarntime 5\ndebug 1\ninitdead 10\n"
 START_S = 120.0
@@ -58,14 +60,12 @@ HEADING = (
 )
 
 
-# Measurements on a machine that is busy with something else: what is measured goes ahead of it.
-#
-# In the real-time class (round robin) a process gets the processor at once, as on an idle machine; caches, disks and
-# the host are shared all the same. Needs root.
+# On a busy machine, real-time scheduling gives the measured processes the CPU immediately, as on an idle one. Caches
+# and disks are still shared. This needs root.
 
 
-def _put_ahead(root: int) -> None:
-    """Put a process, everything below it and all their threads into the real-time class. Raises PermissionError."""
+def _set_realtime_priority(root: int) -> None:
+    """Give a process, its descendants and all their threads real-time priority. Raises PermissionError."""
     parents = {}
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -87,41 +87,41 @@ def _put_ahead(root: int) -> None:
 
 
 class Node(NamedTuple):
-    """One of the three, for its clients."""
+    """The name and directories through which clients reach a node."""
 
     name: str
     directories: NodeDirectories
     id: str = ""
-    """In the CIB, once the cluster has given it one."""
+    """The node's id in the CIB, once it has one."""
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not come up."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.cib_writes", description=__doc__)
-    parser.add_argument("--primitives", default="4,100,1500", help="sizes of the configuration")
-    parser.add_argument("--seconds", type=float, default=3.0, help="how long each kind of write lasts")
-    parser.add_argument("--ahead", action="store_true", help="go ahead of other programs of this machine (root)")
+    parser.add_argument("--primitives", default="4,100,1500", help="comma-separated numbers of primitives")
+    parser.add_argument("--seconds", type=float, default=3.0, help="duration of each write test")
+    parser.add_argument("--ahead", action="store_true", help="use real-time priority (requires root)")
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\nstatus/s: one client with {IN_FLIGHT} in flight; config/s: {WRITERS} clients")
+    print_line(f"{machine()}\nstatus/s: one client with {IN_FLIGHT} in flight; config/s: {WRITERS} clients")
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for size in (int(text) for text in options.primitives.split(",")):
             with tempfile.TemporaryDirectory(prefix="pacekeeper-writes-") as directory:
                 rows.append((str(size), *_measure(size, Path(directory), options.seconds, ahead=options.ahead)))
-            say(table([HEADING, rows[-1]]))
+            print_line(table([HEADING, rows[-1]]))
     except (TimeoutError, ClientError, LabError) as error:
         sys.stderr.write(f"cib_writes: {error}\n")
         return 1
     except KeyboardInterrupt:
         return 130
-    say(f"\n{table(rows)}{RECORDED}")
+    print_line(f"\n{table(rows)}{RECORDED}")
     return 0
 
 
 def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = False) -> list[str]:
     cluster = LoopbackCluster(directory, ADDRESSES)
-    cluster.lay(SETTINGS, "auth 1\n1 sha256 for-a-measurement\n", free_port(tuple(ADDRESSES.values())))
+    cluster.write_files(SETTINGS, "auth 1\n1 sha256 for-a-measurement\n", free_port(tuple(ADDRESSES.values())))
     nodes = [Node(name, cluster.directories(name)) for name in ADDRESSES]
     nodes[0].directories.cib.mkdir()
     (nodes[0].directories.cib / "cib.xml").write_text(quiet(primitives, len(nodes)))
@@ -139,29 +139,29 @@ def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = 
         at = next(node for node in nodes if node.name == dc)
         if ahead:
             for process in (os.getpid(), *(pid for name in ADDRESSES for pid in cluster.processes(name))):
-                _put_ahead(process)
+                _set_realtime_priority(process)
         with Client.connect(at.directories) as client:
             size = len(client.query())
             first = client.query("//nvpair[@id='r0-fake']")
-            assert first, "the element that is asked for is there"
+            assert first, "the queried element is missing"
             return [
                 f"{size / 1024:.0f}",
                 f"{_status_in_flight(at, seconds):.0f}",
-                _middle(seconds, lambda number: client.apply([_status(at, number)])),
-                _middle(seconds, lambda number: client.apply([_parameter(0, number)])),
+                _median_latency(seconds, lambda number: client.apply([_status(at, number)])),
+                _median_latency(seconds, lambda number: client.apply([_parameter(0, number)])),
                 f"{_configuration_by_many(at, seconds):.0f}",
                 _by_tools(at, _status(at, "$count")),
                 _by_tools(at, _parameter(0, "$count")),
                 _ms(_visible(at, nodes)),
-                _middle(seconds / 2, lambda _: client.query()),
-                _middle(seconds / 2, lambda _: client.query("//nvpair[@id='r0-fake']")),
+                _median_latency(seconds / 2, lambda _: client.query()),
+                _median_latency(seconds / 2, lambda _: client.query("//nvpair[@id='r0-fake']")),
             ]
     finally:
         cluster.close()
 
 
 def _idle(node: Node) -> ClusterState:
-    """Wait until all are members and there is nothing left to do. Raises TimeoutError."""
+    """Wait until all nodes are members and the cluster is idle. Raises TimeoutError."""
     end, state = time.monotonic() + START_S, None
     while time.monotonic() < end:
         with contextlib.suppress(ClientError), Client.connect(node.directories) as client:
@@ -186,8 +186,8 @@ def _parameter(resource: int, number: int | str) -> Request:
     return Request("modify", section="resources", xml=xml.encode())
 
 
-def _middle(seconds: float, call: Callable[[int], object]) -> str:
-    """Call again and again, one at a time; the median in ms."""
+def _median_latency(seconds: float, call: Callable[[int], object]) -> str:
+    """Call a function repeatedly for the given time, and return its median latency in milliseconds."""
     took: list[float] = []
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -202,7 +202,7 @@ def _ms(took: Sequence[float]) -> str:
 
 
 def _status_in_flight(node: Node, seconds: float) -> float:
-    """Acknowledged status writes per second of one client that always has IN_FLIGHT on their way."""
+    """Return the status writes per second of one client that keeps `IN_FLIGHT` requests pending."""
     answered = 0
     with BlockingConnection(node.directories.crmd_socket) as connection:
 
@@ -222,7 +222,7 @@ def _status_in_flight(node: Node, seconds: float) -> float:
 
 
 def _configuration_by_many(node: Node, seconds: float) -> float:
-    """Acknowledged configuration changes per second of WRITERS clients, one at a time each."""
+    """Return the configuration changes per second of `WRITERS` clients with one pending request each."""
     done = [0] * WRITERS
 
     def write(writer: int) -> None:
@@ -242,7 +242,7 @@ def _configuration_by_many(node: Node, seconds: float) -> float:
 
 
 def _by_tools(node: Node, request: Request) -> str:
-    """Changes per second by one `cibadmin` after the other, as a script calls it, which counts them in $count."""
+    """Return the changes per second of a shell loop that calls `cibadmin`. `request` may refer to $count."""
     text = request.xml.decode().replace('"', "'")
     call = f'{COMMANDS}/cibadmin --modify --scope {request.section} --xml-text "{text}"'
     script = f"count=0; while [ $count -lt {TOOL_RUNS} ]; do count=$((count + 1)); {call} || exit; done"
@@ -252,7 +252,7 @@ def _by_tools(node: Node, request: Request) -> str:
 
 
 def _visible(at: Node, nodes: Sequence[Node]) -> list[float]:
-    """Seconds from sending a status write until a subscriber of each node has it."""
+    """Return the seconds that each status write took to reach the subscribers on all nodes."""
     arrived = [[0.0] * VISIBLE_RUNS for _ in nodes]
     ready = threading.Barrier(len(nodes) + 1)
 

@@ -1,9 +1,9 @@
-"""Three nodes from the start of their daemons to an idle cluster with a coordinator that has all three.
+"""Measures the time from starting three nodes' daemons until the cluster is idle with a DC.
 
 usage: python -m bench.cold_start [--runs N]
 
-The nodes have power and network already; `heartbeat start` (or corosync and pacemakerd) is called on all at once, with
-an empty configuration. The peer runs twice: as it comes, and with dc-deadtime=1s, for which it waits at every start.
+The daemons start simultaneously on booted nodes with an empty configuration. Pacemaker waits for dc-deadtime at every
+start, so it is measured both with its default and with dc-deadtime=1s.
 """
 
 import argparse
@@ -13,12 +13,12 @@ import time
 from collections.abc import Callable
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
-from bench.ours import Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
@@ -29,30 +29,30 @@ CONNECT_EVERY_S = 0.01
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not come up."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.cold_start", description=__doc__)
     parser.add_argument("--runs", type=int, default=5)
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\n{options.runs} cold starts of {len(NODES)} nodes, times in ms from the daemons' start")
+    print_line(f"{machine()}\n{options.runs} cold starts of {len(NODES)} nodes, times in ms from the daemons' start")
     found: dict[str, list[int]] = {}
     reason = missing()
     try:
         found["Pacekeeper"] = _repeat(_ours, options.runs)
         if reason:
-            say(f"left out: Pacemaker and Corosync: {reason}")
+            print_line(f"skipped: Pacemaker and Corosync: {reason}")
         else:
             found["Pacemaker, dc-deadtime 1s"] = _repeat(_peer_with_short_wait, options.runs)
-            found["Pacemaker as it comes"] = _repeat(_peer, min(options.runs, 3))
+            found["Pacemaker, default settings"] = _repeat(_peer, min(options.runs, 3))
     except KeyboardInterrupt:
         return 130
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"cold_start: {error}\n")
         return 1
     ours = found["Pacekeeper"]
-    rows = [("ms to idle with a DC", "median (least … most)", "peer / Pacekeeper")]
+    rows = [("ms to idle with a DC", "median (min … max)", "peer / Pacekeeper")]
     rows += [(title, cell(values), "" if values is ours else ratio(ours, values)) for title, values in found.items()]
-    say("\n" + table(rows) + ("" if reason else f"Pacemaker: {versions()}\n"))
+    print_line("\n" + table(rows) + ("" if reason else f"Pacemaker: {versions()}\n"))
     return 0
 
 
@@ -61,7 +61,7 @@ def _repeat(once: Callable[[Lab], int], runs: int) -> list[int]:
     for _ in range(runs):
         with Lab.create(NODES) as lab:
             found.append(once(lab))
-        say(f"  {once.__name__.strip('_')}: {found[-1]}")
+        print_line(f"  {once.__name__.strip('_')}: {found[-1]}")
     return found
 
 
@@ -94,12 +94,12 @@ def _start_peer(lab: Lab, document: str) -> int:
     cluster.settle(NODES[0], online=len(NODES))
     idle = cluster.idle_at(begun)
     if idle is None:
-        raise LabError("no log of the peer says that a DC became idle")
+        raise LabError("Pacemaker's logs do not show that a DC became idle")
     return idle - begun
 
 
 class _IdleWatch:
-    """Waits for the first word of a node's controller that its cluster of three is idle."""
+    """Records when a node's controller first reports an idle cluster of three members."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
@@ -108,7 +108,7 @@ class _IdleWatch:
         self._thread.start()
 
     def wait(self) -> int:
-        """When that was, in milliseconds of CLOCK_BOOTTIME."""
+        """Wait until the cluster is idle, and return that time in milliseconds of CLOCK_BOOTTIME."""
         self._thread.join(IDLE_S)
         if self._at is None:
             raise LabError(f"{self._directories.run}: not idle after {IDLE_S:.0f} s")

@@ -1,18 +1,18 @@
-"""What the web console of a large cluster costs its node, on generated clusters (see bench.generated).
+"""Measures the CPU cost of the web console on generated clusters.
 
 usage: python -m bench.console [--repeat N] [--nodes N --primitives N] [--outline]
 
-Counted is processor time, in milliseconds, from what the controller or a browser sends to the whole answer.
+Each column is the CPU time in milliseconds from an event or request to the complete response:
 
-first page   somebody looks for the first time: the document is read, and everything else
-reading      of that, what a cluster at rest needs least: the document, and the policy engine's view of it
-told         a monitor fails: the sentence that the stream has at once
-status       after that failure: the state that the stream has next, and by which pages look again
-now, list    after that: the first page again, and the list of resources, with their sizes
-again        the same page for another one who looks at the same state
+- first page: the first visit, including reading the CIB
+- reading: the part of that which parses the CIB and unpacks it for the scheduler
+- event: the immediate notification after a monitor fails
+- status: the status update that follows that failure
+- overview, list: the status page and the resource list after the failure
+- again: the status page for a second user
 
-With --outline: the first page of a large cluster, which is made of what its controller knows. It is measured in a
-process of its own, for its memory; what the controller spends on its answer stands beside it.
+--outline measures the first page of a large cluster, which is built from the controller's summary. It runs in a
+separate process to measure memory, and also reports the controller's cost.
 """
 
 import argparse
@@ -28,40 +28,40 @@ from xml.sax.saxutils import quoteattr
 import msgspec
 from starlette.testclient import TestClient
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.generated import mixed
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
 from cib.patches.patch import Create, Patch
-from console.answers.overview import overview
-from console.document_source import Contact, Outlined, Reading
-from console.page_thread import Engine
-from console.picture import Watcher
+from console.cib_source import ConnectionStatus, LoadedCib, Outlined
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
+from console.view_models.overview import overview
 from console.web.application import application
-from console.web.guard import RequestGuard
-from console.web.own_login import ENTER, OwnAuthenticator
+from console.web.local_login import ENTER, LocalAuthenticator
+from console.web.security_middleware import RequestGuard
 from crmd.messages import AskOutline, Outline
-from crmd.serving.outline import outline
-from manage.status.followed_document import FollowedDocument
-from manage.status.live_parts import LiveParts
-from manage.status.recent_news import RecentNews
-from pengine.collector import paused_collector
-from pengine.explain.service_values import Service
-from pengine.explain.services import services
-from pengine.local_zone import zone_here
+from crmd.serving.cluster_summary import outline
+from manage.status.controller_status import ControllerStatus
+from manage.status.incremental_cluster_state import IncrementalState
+from manage.status.recent_events import RecentEvents
+from pengine.explain.availability_types import Service
+from pengine.explain.service_availability import services
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 from pengine.wire import Seen
 
 SIZES = ((2, 3), (8, 300), (16, 1000))
-"""Nodes and primitives; a cloned one counts once."""
+"""The (nodes, primitives) sizes. A cloned primitive counts once."""
 _HOST = "127.0.0.1:7630"
 NOW = 1_700_000_000
-_COLUMNS = ("first page", "reading", "told", "status", "now", "again", "list")
+_COLUMNS = ("first page", "reading", "event", "status", "overview", "again", "list")
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.console", description=__doc__)
     parser.add_argument("--repeat", type=int, default=5)
     parser.add_argument("--nodes", type=int)
@@ -69,51 +69,51 @@ def main() -> int:
     parser.add_argument("--outline", action="store_true")
     arguments = parser.parse_args()
     clean_up_on_sigterm()
-    say(machine())
+    print_line(machine())
     sizes = SIZES if arguments.nodes is None else ((arguments.nodes, arguments.primitives),)
     if arguments.outline:
         head = ["nodes, primitives", "state", "controller", "first page", "memory, MB", "first page, KB"]
-        say(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
+        print_line(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
         return 0
-    rows = [["nodes, primitives", "state", *_COLUMNS, "now, KB", "list, KB"]]
+    rows = [["nodes, primitives", "state", *_COLUMNS, "overview, KB", "list, KB"]]
     for nodes, primitives in sizes:
         for situation in ("idle", "lost"):
             document = mixed(nodes, primitives, situation, fencing=True).encode()
             found = [_measure(document) for _ in range(arguments.repeat)]
             figures = [statistics.median(column) for column in zip(*found, strict=True)]
             rows.append([f"{nodes}, {primitives}", situation, *(f"{figure:.0f}" for figure in figures)])
-    say(table(rows))
+    print_line(table(rows))
     return 0
 
 
 class Cluster:
-    """One that runs, and is followed as a node's console follows it, without the connection."""
+    """A stand-in for the console's live cluster feed, without a connection to a controller."""
 
     backend = None
 
     def __init__(self, document: bytes) -> None:
-        self._followed = FollowedDocument(document, zone_here())
-        self._news = RecentNews()
+        self._followed = IncrementalState(document, process_zone())
+        self._news = RecentEvents()
         self._news.names = self._followed.names()
         self._changes = 0
 
     @property
-    def contact(self) -> Contact:
-        """See `ClusterOrigin`."""
-        return Contact("node1", NOW, is_lost=False, state=f"x-{self._changes}", news=self._news.latest(NOW))
+    def contact(self) -> ConnectionStatus:
+        """The state of the simulated connection."""
+        return ConnectionStatus("node1", NOW, is_lost=False, state=f"x-{self._changes}", news=self._news.latest(NOW))
 
-    def read(self, known: Reading | None) -> Reading:
-        """See `ClusterOrigin`."""
+    def read(self, known: LoadedCib | None) -> LoadedCib:
+        """Return the current cluster state, reusing `known` if nothing has changed."""
         if known is not None and known.name == str(self._changes):
             return known
-        followed, live = self._followed, LiveParts([], [])
+        followed, live = self._followed, ControllerStatus([], [])
         decide = followed.decide if known is not None else None
-        return Reading(
-            followed.document, str(self._changes), NOW, zone_here(), live=live, state=followed.state, decide=decide
+        return LoadedCib(
+            followed.document, str(self._changes), NOW, process_zone(), live=live, state=followed.state, decide=decide
         )
 
     def failure(self) -> bytes:
-        """The patch by which a node tells that a monitor has failed."""
+        """Return a CIB patch that records a failed monitor."""
         root = self._followed.document.root
         state = next(each for each in root.iter("node_state") if next(each.iter("lrm_rsc_op"), None) is not None)
         history = next(each for each in state.iter("lrm_resource") if len(each) > 1)
@@ -125,34 +125,34 @@ class Cluster:
         return Patch((create,)).to_xml()
 
     def take(self, patch: bytes) -> None:
-        """As the connection does."""
-        self._news.take(patch, NOW)
+        """Extract notifications from a patch, as the console does on receipt."""
+        self._news.record_patch(patch, NOW)
 
     def apply(self, patch: bytes) -> None:
-        """As the engine does."""
-        self._followed.take(Patch.from_xml(patch))
+        """Apply a patch to the console's copy of the CIB."""
+        self._followed.apply_patch(Patch.from_xml(patch))
         self._changes += 1
 
 
 def _measure(document: bytes) -> list[float]:
-    """The columns."""
+    """Return one measurement for each column."""
     reading = _spent(lambda: _read(document))
     begun = time.process_time()
     cluster = Cluster(document)
-    watcher = Watcher(cluster)
+    watcher = SnapshotCache(cluster)
     words: list[str] = []
-    entrance = OwnAuthenticator(watcher, "bench", words.append)
-    browser = TestClient(RequestGuard(application(Engine()), [_HOST], entrance), f"http://{_HOST}")
+    entrance = LocalAuthenticator(watcher, "bench", words.append)
+    browser = TestClient(RequestGuard(application(PageThread()), [_HOST], entrance), f"http://{_HOST}")
     assert browser.get(f"{ENTER}{words[-1]}").status_code == 200
     first = (time.process_time() - begun) * 1000
     cluster.apply(cluster.failure())
-    browser.get("/")  # from now on it is decided by parts
+    browser.get("/")  # After this request, scheduling is incremental.
     patch = cluster.failure()
     told = _spent(lambda: cluster.take(patch))
 
     def status() -> None:
         cluster.apply(patch)
-        msgspec.json.encode(overview(watcher.picture()))
+        msgspec.json.encode(overview(watcher.snapshot()))
 
     after = _spent(status)
     now, again = (_spent(lambda: browser.get("/")) for _ in range(2))
@@ -162,29 +162,34 @@ def _measure(document: bytes) -> list[float]:
 
 
 def _outlined(nodes: int, primitives: int, situation: str) -> list[str]:
-    with paused_collector():
+    with paused_gc():
         document = Document.from_bytes(mixed(nodes, primitives, situation, fencing=True).encode())
-        cluster = read_cluster(unpack(document, zone_here()), NOW)
+        cluster = read_cluster(unpack(document, process_zone()), NOW)
         seen = Seen("0.1.1", tuple(services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)))
     answers: list[Outline] = []
     controller = _spent(lambda: answers.append(outline(AskOutline(1), document, seen)))
     if not answers[0].stamp:
-        sys.exit(f"{nodes} nodes with {primitives} primitives are no large cluster")
+        sys.exit(f"a cluster of {nodes} nodes and {primitives} primitives is too small for --outline")
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as apart:
         figures = apart.submit(_first_page, answers[0]).result()
     return [f"{nodes}, {primitives}", situation, *(f"{each:.0f}" for each in (controller, *figures))]
 
 
 def _first_page(told: Outline) -> tuple[float, float, float]:
-    def read(known: Reading | None) -> Reading:
+    def read(known: LoadedCib | None) -> LoadedCib:
         outlined = Outlined(msgspec.msgpack.decode(told.services, type=list[Service]), told.state)
-        return Reading(
-            Document.from_bytes(told.xml), "node1", NOW, zone_here(), live=LiveParts([], []), outlined=outlined
+        return LoadedCib(
+            Document.from_bytes(told.xml),
+            "node1",
+            NOW,
+            process_zone(),
+            live=ControllerStatus([], []),
+            outlined=outlined,
         )
 
     begun, words = time.process_time(), list[str]()
-    entrance = OwnAuthenticator(Watcher(Cluster(told.xml), read), "bench", words.append)
-    page = TestClient(RequestGuard(application(Engine()), [_HOST], entrance), f"http://{_HOST}").get(
+    entrance = LocalAuthenticator(SnapshotCache(Cluster(told.xml), read), "bench", words.append)
+    page = TestClient(RequestGuard(application(PageThread()), [_HOST], entrance), f"http://{_HOST}").get(
         f"{ENTER}{words[-1]}"
     )
     assert page.status_code == 200
@@ -193,12 +198,12 @@ def _first_page(told: Outline) -> tuple[float, float, float]:
 
 
 def _read(document: bytes) -> None:
-    with paused_collector():
-        read_cluster(unpack(Document.from_bytes(document), zone_here()), NOW)
+    with paused_gc():
+        read_cluster(unpack(Document.from_bytes(document), process_zone()), NOW)
 
 
 def _spent(work: Callable[[], object]) -> float:
-    """Processor milliseconds."""
+    """Return the CPU milliseconds that a call takes."""
     begun = time.process_time()
     work()
     return (time.process_time() - begun) * 1000

@@ -1,9 +1,9 @@
-"""How long `crm cluster drill` takes for all single losses of a large cluster.
+"""Measures how long `crm cluster drill` takes to simulate every single failure in a large cluster.
 
 usage: python -m bench.drill [--nodes N] [--primitives N] [--strategy NAME]
 
-The whole command on a file, in a process of its own as on a node: the DC does nothing for it but hand out the document.
-The cluster has resources of every common kind (see bench.generated), a fifth of them cloned to all nodes.
+The command runs on a file. On a live cluster it does the same work, because the DC only supplies the CIB. The generated
+cluster has all common kinds of resource, and a fifth of them are cloned.
 """
 
 import argparse
@@ -16,22 +16,22 @@ import tempfile
 import time
 from pathlib import Path
 
-from bench.figures import machine, say
-from bench.generated import mixed, with_room
+from bench.generated import mixed, with_utilization
+from bench.reporting import machine, print_line
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.drill", description=__doc__)
     parser.add_argument("--nodes", type=int, default=32)
     parser.add_argument("--primitives", type=int, default=2000)
     parser.add_argument("--strategy", default="default", choices=("default", "utilization", "balanced", "minimal"))
     options = parser.parse_args()
-    say(machine())
+    print_line(machine())
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory, "cib.xml")
         document = mixed(options.nodes, options.primitives, fencing=True)
-        file.write_text(document if options.strategy == "default" else with_room(document, options.strategy))
+        file.write_text(document if options.strategy == "default" else with_utilization(document, options.strategy))
         command = [str(Path(sys.executable).with_name("crm")), "cluster", "drill", "--json"]
         begun = time.monotonic()
         done = subprocess.run(command, env=os.environ | {"CIB_file": str(file)}, stdout=subprocess.PIPE, check=False)
@@ -39,10 +39,10 @@ def main() -> int:
     if not done.stdout:
         return done.returncode
     losses, used = json.loads(done.stdout)["losses"], resource.getrusage(resource.RUSAGE_CHILDREN)
-    say(
+    print_line(
         f"{options.nodes} nodes, {options.primitives} primitives: {len(losses)} losses that interrupt "
         f"{sum(len(each['fates']) for each in losses)} services, in {took:.1f} s "
-        f"({used.ru_utime + used.ru_stime:.1f} s of the processor, {used.ru_maxrss >> 10} MiB)"
+        f"({used.ru_utime + used.ru_stime:.1f} s of CPU, {used.ru_maxrss >> 10} MiB)"
     )
     return 0
 

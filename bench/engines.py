@@ -1,10 +1,10 @@
-"""Our two engines and Pacemaker, side by side: a start, rest, a write, and power cuts of the active node of two.
+"""Compares both cluster stacks with Pacemaker on two nodes: startup, idle cost, write latency and failover.
 
 usage: python -m bench.engines [--runs N] [--seconds N] [--only heartbeat|corosync|peer] [--agents ours|debian]
 
-Pacemaker and our second engine run on the same Corosync with the same corosync.conf, and its own log says when it gave
-its word. A start counts from the daemons' start until the service runs and the DC is idle, Pacemaker's with
-dc-deadtime=1s. A write is one `crm_attribute` that changes the configuration. Cuts are as in bench.failover.
+Pacemaker and Pacekeeper use the same Corosync and corosync.conf, and Corosync's log gives the time of detection.
+Startup lasts until the service runs and the DC is idle; Pacemaker uses dc-deadtime=1s. A write is one `crm_attribute`
+call that changes the configuration. Failover is measured as in bench.failover.
 """
 
 import argparse
@@ -16,15 +16,15 @@ import msgspec
 
 from bench import failover, memory
 from bench.failover import NODES, Contestant, Move
-from bench.figures import cell, clean_up_on_sigterm, machine, say, table
-from bench.ours import Ours, OursOnCorosync
-from bench.peer import TOOLS, Peer, missing, versions
+from bench.pacekeeper_cluster import Ours, OursOnCorosync
+from bench.pacemaker_cluster import TOOLS, Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, table
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import COMMANDS, LabError, Node
 from lab.probe import boottime_ms
 
 SHARE_MAX = 0.35
-"""Of Pacemaker's time from Corosync's word to the address."""
+"""The target for the time from detection until the virtual IP responds, as a fraction of Pacemaker's time."""
 WRITES = 20
 CONTESTANTS: dict[str, tuple[str, Callable[[Lab], Contestant]]] = {
     "heartbeat": ("engine heartbeat", Ours),
@@ -35,7 +35,7 @@ _SHORT_WAIT = '<nvpair id="opt-wait" name="dc-deadtime" value="1s"/>'
 
 
 class Measured(msgspec.Struct, frozen=True):
-    """One cluster. Memory and processor are those of the active node's daemons, with Corosync."""
+    """The results for one cluster. Memory and CPU cover the active node's daemons, including Corosync."""
 
     start_ms: int
     pss_mib: float
@@ -45,30 +45,30 @@ class Measured(msgspec.Struct, frozen=True):
 
 
 ROWS: dict[str, Callable[[Measured], list[float]]] = {
-    "power cut to the loss being known, ms": lambda one: [move.dead for move in one.moves],
-    "from there to the address, ms": lambda one: [move.address - move.dead for move in one.moves],
-    "power cut to the address, ms": lambda one: [move.address for move in one.moves],
-    "power cut to the page, ms": lambda one: [move.page for move in one.moves],
+    "power cut to detection, ms": lambda one: [move.dead for move in one.moves],
+    "detection to virtual IP, ms": lambda one: [move.address - move.dead for move in one.moves],
+    "power cut to virtual IP, ms": lambda one: [move.address for move in one.moves],
+    "power cut to web page, ms": lambda one: [move.page for move in one.moves],
     "start, ms": lambda one: [one.start_ms],
-    "memory at rest, PSS MiB": lambda one: [one.pss_mib],
-    "processor at rest, % of a core": lambda one: [one.percent],
-    "a write, ms": lambda one: [one.write_ms],
+    "idle memory, PSS MiB": lambda one: [one.pss_mib],
+    "idle CPU, % of a core": lambda one: [one.percent],
+    "configuration change, ms": lambda one: [one.write_ms],
 }
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it must."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.engines", description=__doc__)
-    parser.add_argument("--runs", type=int, default=5, help="power cuts")
-    parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted")
+    parser.add_argument("--runs", type=int, default=5, help="number of power cuts")
+    parser.add_argument("--seconds", type=int, default=10, help="duration of the idle CPU measurement")
     parser.add_argument("--only", choices=CONTESTANTS, action="append")
-    parser.add_argument("--agents", choices=("ours", "debian"), default="ours", help="whose agents Pacekeeper runs")
+    parser.add_argument("--agents", choices=("ours", "debian"), default="ours", help="the agents that Pacekeeper uses")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or missing():
-        say(f"left out: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(f"{machine()}; {versions()}")
+    print_line(f"{machine()}; {versions()}")
     found: dict[str, Measured] = {}
     try:
         for key in options.only or CONTESTANTS:
@@ -79,14 +79,14 @@ def main() -> int:
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"engines: {error}\n")
         return 1
-    say(report(found))
+    print_line(report(found))
     return 0
 
 
 def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
-    """All figures of one cluster, in one lab."""
+    """Run all measurements for one product in a new lab."""
     title, make = CONTESTANTS[key]
-    say(title)
+    print_line(title)
     with Lab.create(NODES) as lab:
         cluster = make(lab)
         _wait_for_all(lab)
@@ -95,16 +95,16 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
         cluster.start(list(NODES))
         cluster.settle(NODES[0], online=len(NODES))
         start_ms = boottime_ms() - begun
-        say(f"  started in {start_ms} ms")
+        print_line(f"  started in {start_ms} ms")
         node = lab[failover.active_node(lab)]
-        held, percent = memory.look(node, "at rest", seconds)
+        held, percent = memory.measure_node(node, "idle", seconds)
         write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
-        say(f"  a write: {write_ms:.1f} ms")
+        print_line(f"  a write: {write_ms:.1f} ms")
         return Measured(start_ms, held.pss_kib / 1024, percent, write_ms, failover.cut_in_turn(lab, cluster, runs))
 
 
 def report(found: dict[str, Measured]) -> str:
-    """The table, and whether the engine corosync keeps its share of Pacemaker's time."""
+    """Format the results, and state whether the Corosync stack meets `SHARE_MAX`."""
     compared = {"corosync", "peer"} <= set(found)
     rows = [["", *(CONTESTANTS[key][0] for key in found), *(["corosync / Pacemaker"] if compared else [])]]
     shares = []
@@ -117,18 +117,18 @@ def report(found: dict[str, Measured]) -> str:
     if not compared:
         return "\n" + table(rows)
     verdict = "holds" if shares[1] <= SHARE_MAX else "DOES NOT HOLD"
-    return f"\n{table(rows)}from Corosync's word to the address at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
+    return f"\n{table(rows)}detection to virtual IP takes at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
 
 
 def _wait_for_all(lab: Lab) -> None:
-    """As `two_node` has it by itself: else a node that comes back has quorum before it meets the other one."""
+    """Enable wait_for_all, the default with two_node. Otherwise a returning node has quorum before it sees its peer."""
     for node in lab.nodes.values():
         if (conf := node.file("/etc/corosync/corosync.conf")).exists():
             conf.write_text(conf.read_text().replace("wait_for_all: 0", "wait_for_all: 1"))
 
 
 def _write_ms(node: Node, tools: str) -> float:
-    """The median of several, each timed on the node."""
+    """Return the median latency of a configuration change, timed on the node."""
     write = f"{tools}/crm_attribute --node {node.name} --name bench --update $count"
     script = f"for count in $(seq {WRITES}); do a=$EPOCHREALTIME; {write}; echo $a $EPOCHREALTIME; done"
     lines = node.run(["bash", "-ec", script], env={"LC_ALL": "C"}).stdout.splitlines()

@@ -1,9 +1,9 @@
-"""What the cluster itself adds to a fencing: from the loss to the agent's start, from its answer to the first service.
+"""Measures the cluster's fencing overhead: from node loss to the fence agent, and from its exit to the first start.
 
 usage: python -m bench.fencing [--runs N] [--only ours|peer]
 
-Power cuts of the active node of two. The fence agent answers at once, and both agents note when they were called, so
-that neither a device nor a service counts. The cluster goes on between the runs: the cut node is started again.
+Each run cuts the power of the active node of two and then restarts it. The fence agent and the resource agent only
+record the time, so device and service delays are excluded.
 """
 
 import argparse
@@ -16,9 +16,9 @@ import msgspec
 
 from bench import service
 from bench.failover import NODES, Contestant
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
-from bench.ours import Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
@@ -29,7 +29,7 @@ ANSWER_S = 60.0
 
 
 class Fencing(msgspec.Struct, frozen=True):
-    """One of them, in milliseconds."""
+    """The overhead of one fencing operation, in milliseconds."""
 
     asked: float
     """From the loss of the node to the start of the agent."""
@@ -38,20 +38,20 @@ class Fencing(msgspec.Struct, frozen=True):
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it must."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.fencing", description=__doc__)
     parser.add_argument("--runs", type=int, default=10)
     parser.add_argument("--only", choices=("ours", "peer"))
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes")
+    print_line(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes")
     fencings: dict[str, list[Fencing]] = {}
     try:
         for title, key, make in (("Pacekeeper", "ours", Ours), ("Pacemaker and Corosync", "peer", Peer)):
             if options.only not in (None, key):
                 continue
             if key == "peer" and (reason := missing()):
-                say(f"left out: {title}: {reason}")
+                print_line(f"skipped: {title}: {reason}")
                 continue
             fencings[title] = measure(make, options.runs)
     except KeyboardInterrupt:
@@ -59,21 +59,21 @@ def main() -> int:
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"fencing: {error}\n")
         return 1
-    say(report(fencings))
+    print_line(report(fencings))
     return 0
 
 
 class _Note(msgspec.Struct, frozen=True):
-    """A line of one of the agents."""
+    """A timestamped line that one of the agents wrote."""
 
     at_ms: float
-    """Since the boot of the machine."""
+    """The time since the host booted."""
     what: str
     node: str
 
 
 def measure(make: Callable[[Lab], Contestant], runs: int) -> list[Fencing]:
-    """Start a cluster in a lab of its own and cut the power of its active node again and again."""
+    """Start a cluster in a new lab and measure repeated fencing operations."""
     with Lab.create(NODES) as lab:
         file = lab.directory / "notes"
         file.touch()
@@ -92,7 +92,7 @@ def measure(make: Callable[[Lab], Contestant], runs: int) -> list[Fencing]:
             survivor = NODES[1 - NODES.index(active)]
             cluster.settle(survivor, online=2)
             found.append(_cut(lab, cluster, file, active, survivor))
-            say(f"  {number + 1}: {found[-1]}")
+            print_line(f"  {number + 1}: {found[-1]}")
             cluster.boot(active)
             cluster.start([active])
         return found
@@ -104,17 +104,17 @@ def _cut(lab: Lab, cluster: Contestant, file: Path, active: str, survivor: str) 
     deadline = time.monotonic() + ANSWER_S
     while STARTED not in (seen := {note.what: note.at_ms for note in _notes(file) if note.at_ms >= cut}):
         if time.monotonic() > deadline:
-            raise LabError(f"{survivor} does not take over within {ANSWER_S:.0f} s")
+            raise LabError(f"{survivor} did not take over within {ANSWER_S:.0f} s")
         time.sleep(0.05)
     lost = cluster.lost_at(survivor, cut)
     if lost is None:
-        raise LabError(f"{survivor} took over, but its log does not say when {active} was lost")
+        raise LabError(f"{survivor} took over, but did not log the loss of {active}")
     return Fencing(round(seen["fence-begin"] - lost, 1), round(seen[STARTED] - seen["fence-end"], 1))
 
 
 def report(fencings: dict[str, list[Fencing]]) -> str:
-    """Medians with the least and the most of each, then how many times longer the peer takes."""
-    rows = [("ms", "lost to agent", "answer to service")]
+    """Format the median, minimum and maximum times, and their ratios between the products."""
+    rows = [("ms", "node loss to agent start", "agent exit to service start")]
     for title, runs in fencings.items():
         rows.append((title, cell([each.asked for each in runs]), cell([each.used for each in runs])))
     if len(fencings) == 2:

@@ -1,10 +1,10 @@
-"""Many resources: how long they take to start, what that costs, and what their monitors cost afterwards.
+"""Measures the time and CPU cost of starting and then monitoring many resources.
 
 usage: python -m bench.many [--nodes N] [--resources N,N] [--seconds N] [--agents ours|debian] [--alone]
 
-Dummy resources with a monitor every 10 s, added in one change to a cluster that runs nothing, until nothing is left to
-do. Each costs a probe on every node, a start and a first monitor: these operations are counted. Processor time is that
-of everything on the nodes, agents included.
+One change adds Dummy resources with a 10 s monitor to an empty cluster, and the measurement ends when the cluster is
+idle. The operations counted for each resource are a probe per node, a start and the first monitor. CPU time covers all
+processes on the nodes, including agents.
 """
 
 import argparse
@@ -17,9 +17,9 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from bench import service
-from bench.figures import clean_up_on_sigterm, machine, say, table
-from bench.ours import Ours
-from bench.peer import Peer, missing, versions
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import Peer, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.requests import Request
 from crmd.client import Client
 from lab.namespaces.lab import Lab, available
@@ -28,37 +28,37 @@ from lab.probe import boottime_ms
 
 LIMIT_MS = 600_000
 QUIET_S = 3.0
-"""Between the start of the cluster and that of the resources: what daemons do once is over by then."""
-LOOK_S = 0.25
+"""The delay before resources are added, which lets the daemons finish their startup work."""
+POLL_S = 0.25
 PROVIDERS = {"ours": "pacekeeper", "debian": "pacemaker"}
 MONITORED = "//lrm_rsc_op[@operation='monitor'][@interval='10000'][@rc-code='0']"
-HEADING = ("", "s", "processor s", "ms an operation", "processor ms an operation", "% of a core at rest")
+HEADING = ("", "s", "CPU s", "ms per operation", "CPU ms per operation", "idle CPU %")
 OTHERS = "others"
-"""Tools that agents call, and whatever else runs on a node."""
+"""The label for all processes that are not cluster daemons."""
 _DAEMON = re.compile(r"(?:-m |from )((?:heartbeat|crmd|lrmd|pengine)[\w.]*)|(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)")
 _TICKS = os.sysconf("SC_CLK_TCK")
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it should."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.many", description=__doc__)
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--resources", default="100,500", help="how many; one measurement for each number")
-    parser.add_argument("--seconds", type=int, default=0, help="over which processor time is counted at rest")
-    parser.add_argument("--agents", choices=PROVIDERS, default="ours", help="whose agent Pacekeeper runs")
-    parser.add_argument("--alone", action="store_true", help="without the peer")
+    parser.add_argument("--resources", default="100,500", help="comma-separated numbers of resources")
+    parser.add_argument("--seconds", type=int, default=0, help="duration of the idle CPU measurement")
+    parser.add_argument("--agents", choices=PROVIDERS, default="ours", help="the agent that Pacekeeper uses")
+    parser.add_argument("--alone", action="store_true", help="measure only Pacekeeper")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(machine())
+    print_line(machine())
     contestants: list[type[Ours] | type[Peer]] = [Ours]
-    if reason := "not asked for" if options.alone else missing():
-        say(f"left out: Pacemaker and Corosync: {reason}")
+    if reason := "--alone was given" if options.alone else missing():
+        print_line(f"skipped: Pacemaker and Corosync: {reason}")
     else:
         contestants.append(Peer)
-        say(versions())
+        print_line(versions())
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for count in (int(text) for text in options.resources.split(",")):
@@ -70,12 +70,12 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"many: {error}\n")
         return 1
-    say("\n" + table(rows))
+    print_line("\n" + table(rows))
     return 0
 
 
 def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: str, seconds: int) -> tuple[str, ...]:
-    """A row of the table; what each daemon used is said."""
+    """Measure one cluster, print each daemon's CPU use, and return a row of the table."""
     title = f"{'Pacekeeper' if make is Ours else 'Pacemaker'}, {count}"
     operations = count * (nodes + 2)
     with Lab.create([f"node{number}" for number in range(1, nodes + 1)]) as lab:
@@ -91,13 +91,13 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
         ended = _ours_started(cluster, xml) if isinstance(cluster, Ours) else _peer_started(cluster, xml, begun)
         used, took_ms = used_ms(lab.nodes.values()) - before, ended - begun
         _check(cluster, count)
-        _say_shares(f"{title}, started, processor ms an operation", used, operations)
+        _print_shares(f"{title}, starting, CPU ms per operation", used, operations)
         rest = ""
         if seconds:
             before = used_ms(lab.nodes.values())
             time.sleep(seconds)
             resting = used_ms(lab.nodes.values()) - before
-            _say_shares(f"{title}, at rest, % of a core", resting, 10 * seconds)
+            _print_shares(f"{title}, idle, % of a core", resting, 10 * seconds)
             rest = f"{resting.total() / 10 / seconds:.1f}"
     seconds_and_shares = [f"{spent / 1000:.1f}" for spent in (took_ms, used.total())]
     seconds_and_shares += [f"{spent / operations:.1f}" for spent in (took_ms, used.total())]
@@ -113,7 +113,7 @@ def _dummy(number: int, provider: str) -> str:
 
 
 def _ours_started(cluster: Ours, xml: str) -> int:
-    """Add the resources; when nothing was left to do."""
+    """Add the resources to Pacekeeper and return the time at which it became idle."""
     with Client.connect(cluster.lab["node1"].directories()) as client:
         client.apply([Request("replace", section="resources", xml=xml.encode())])
         client.wait_idle(LIMIT_MS)
@@ -121,12 +121,15 @@ def _ours_started(cluster: Ours, xml: str) -> int:
 
 
 def _peer_started(cluster: Peer, xml: str, begun: int) -> int:
-    """The same, as its log says: its own tool to wait would take part of the processor."""
+    """Add the resources to Pacemaker and return the time at which it became idle.
+
+    The log is used because `crm_resource --wait` would compete for the CPU.
+    """
     cluster.load("node1", "resources", xml)
     while (idle := cluster.idle_at(begun)) is None:
         if boottime_ms() > begun + LIMIT_MS:
-            raise LabError("the peer's resources do not start")
-        time.sleep(LOOK_S)
+            raise LabError("timed out waiting for Pacemaker to start the resources")
+        time.sleep(POLL_S)
     return idle
 
 
@@ -138,18 +141,18 @@ def _check(cluster: Ours | Peer, count: int) -> None:
     else:
         found = cluster.tool("node1", "cibadmin", "--query", "--xpath", MONITORED)
     if (running := found.count("<lrm_rsc_op ")) != count:
-        raise LabError(f"{running} of {count} resources run")
+        raise LabError(f"only {running} of {count} resources are running")
 
 
-def _say_shares(title: str, used: Counter[str], by: float) -> None:
+def _print_shares(title: str, used: Counter[str], by: float) -> None:
     shares = [f"{name} {spent / by:.2f}" for name, spent in used.most_common() if spent / by >= 0.005]
-    say(f"{title}: {', '.join(shares)}")
+    print_line(f"{title}: {', '.join(shares)}")
 
 
 def used_ms(nodes: Iterable[Node]) -> Counter[str]:
-    """Milliseconds of processor time so far, of each kind of daemon on these nodes together.
+    """Return the total CPU milliseconds of each kind of daemon on the nodes.
 
-    What has ended is counted with whoever waited for it: an agent with the daemon that forked it.
+    A process that has exited, such as an agent, is counted with its parent.
     """
     found: Counter[str] = Counter()
     for node in nodes:
@@ -165,7 +168,7 @@ def _name(command: list[str]) -> str:
 
 
 def _used_ms(pid: int) -> int:
-    """User and system time of a process, and of its children that have ended."""
+    """Return the user and system time of a process and its exited children."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError):

@@ -1,10 +1,10 @@
-"""Many nodes on one machine: how long until they are a cluster, what they cost at rest, and what the loss of one takes.
+"""Measures startup time, idle CPU use and recovery from a node loss in clusters with many members.
 
 usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--alone] [--logs DIR] [--simulated N]
 
-Keepalive 2 s, deadtime 10 s, nothing configured. Times count from the end of the last start command, and from when the
-DC gave up a node whose power was cut. Of the peer only Corosync runs, with its own times: how long until each node has
-all the others. Above 64 nodes they are started a second apart (--gap), and initdead lets the first view wait for all.
+The cluster has no resources, a keepalive of 2 s and a deadtime of 10 s. Startup is timed from the end of the last start
+command, and recovery from the DC's detection of the loss. For comparison, Corosync alone is timed until every node has
+the full membership. More than 64 nodes are started at intervals (--gap), with an initdead that waits for all.
 """
 
 import argparse
@@ -20,10 +20,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench import service
-from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.many import used_ms
-from bench.ours import EXAMPLE, LOG, Ours
-from bench.peer import COROSYNC_LOG, TOOLS, Peer, missing, versions
+from bench.pacekeeper_cluster import EXAMPLE, LOG, Ours
+from bench.pacemaker_cluster import COROSYNC_LOG, TOOLS, Peer, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
@@ -32,41 +32,41 @@ from lab.simulator.large_cluster import DEADTIME_MS, EVENT_US, begin_and_lose_on
 TOGETHER_MAX = 64
 LIMIT_MS = 90_000
 START_S = 2.5
-"""Allowed for each node."""
+"""The startup time that is allowed per node."""
 QUIET_S = 10.0
-"""Between idle and the measurement at rest: what daemons do once is over by then."""
+"""The delay before the idle measurement, which lets the daemons finish their startup work."""
 HEADING = (
     "nodes",
     "s to idle",
-    "% of a core for each at rest",
-    "s beyond deadtime to a decision",
-    "Corosync: s to a view",
+    "idle CPU % per node",
+    "s from detection to idle",
+    "Corosync: s to full membership",
 )
-NEVER = f"not in {LIMIT_MS // 1000}"
+NEVER = f"over {LIMIT_MS // 1000}"
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster of ours does not come up."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.nodes", description=__doc__)
-    parser.add_argument("--nodes", default="16,32,48,64,100", help="how many; one measurement for each number")
-    parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="between two starts, above 64 nodes")
-    parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted at rest")
-    parser.add_argument("--alone", action="store_true", help="without the peer")
-    parser.add_argument("--logs", type=Path, metavar="DIR", help="keep our nodes' logs there")
-    parser.add_argument("--simulated", type=int, metavar="N", help="instead: so many in the simulator, in virtual time")
+    parser.add_argument("--nodes", default="16,32,48,64,100", help="comma-separated numbers of nodes")
+    parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="seconds between starts with over 64 nodes")
+    parser.add_argument("--seconds", type=int, default=10, help="duration of the idle CPU measurement")
+    parser.add_argument("--alone", action="store_true", help="measure only Pacekeeper")
+    parser.add_argument("--logs", type=Path, metavar="DIR", help="save Pacekeeper's logs in DIR")
+    parser.add_argument("--simulated", type=int, metavar="N", help="simulate N nodes instead of running real ones")
     options = parser.parse_args()
     if options.simulated:
         course = begin_and_lose_one(options.simulated)
-        say(f"idle after {course.to_idle_ms} ms, a power cut decided after {course.to_decision_ms} ms")
-        say(f"{course.elections} elections; each event takes {EVENT_US} µs of its node's processor")
+        print_line(f"idle {course.to_idle_ms} ms after the start, and {course.to_decision_ms} ms after a power cut")
+        print_line(f"{course.elections} elections; each event takes {EVENT_US} µs of its node's processor")
         return 0
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(machine())
-    reason = "not asked for" if options.alone else missing()
-    say(f"left out: Corosync: {reason}" if reason else versions())
+    print_line(machine())
+    reason = "--alone was given" if options.alone else missing()
+    print_line(f"skipped: Corosync: {reason}" if reason else versions())
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for count in (int(text) for text in options.nodes.split(",")):
@@ -74,20 +74,23 @@ def main() -> int:
             gap_s = options.gap if count > TOGETHER_MAX else 0.0
             ours = _ours(names, gap_s, options.seconds, options.logs)
             rows.append((str(count), *ours, "" if reason else _corosync(names, gap_s)))
-            say("  " + ", ".join(rows[-1]))
+            print_line("  " + ", ".join(rows[-1]))
     except KeyboardInterrupt:
         return 130
     except LabError as error:
         sys.stderr.write(f"nodes: {error}\n")
         return 1
-    say("\n" + table(rows))
+    print_line("\n" + table(rows))
     return 0
 
 
 @contextmanager
 def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
-    """Nodes in a real-time class can take the whole machine, this program's share too. So their power is cut in time
-    by a process that goes before them, and at the end all at once. Not that of the last two: one may be gone."""
+    """Kill the nodes from a high-priority process on exit or after a time limit.
+
+    Real-time nodes can starve the whole host, including this program. The last two nodes are excluded, because the
+    benchmark may already have killed one of them.
+    """
     seconds = round(len(lab.nodes) * max(gap_s, START_S) + LIMIT_MS / 1000)
     pids = [str(node.pid) for node in lab.nodes.values()][:-2]
     with subprocess.Popen(
@@ -96,7 +99,7 @@ def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
         with suppress(PermissionError):
             os.sched_setscheduler(it.pid, os.SCHED_FIFO, os.sched_param(99))
         yield
-    lab.wait_for("the end of the nodes", lambda: not any(node.is_on for node in list(lab.nodes.values())[:-2]))
+    lab.wait_for("the nodes are off", lambda: not any(node.is_on for node in list(lab.nodes.values())[:-2]))
 
 
 def _ours(names: list[str], gap_s: float, seconds: int, logs: Path | None) -> tuple[str, ...]:
@@ -126,7 +129,7 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
     before = used_ms(lab.nodes.values())
     time.sleep(seconds)
     share = (used_ms(lab.nodes.values()) - before).total() / 10 / seconds / len(names)
-    say(f"  idle after {idle - begun} ms; {share:.2f} % of a core for each at rest")
+    print_line(f"  idle after {idle - begun} ms; each idle node uses {share:.2f}% of a core")
     dc = cluster.coordinator(names[0])
     victim = next(name for name in reversed(names) if name != dc)
     cut = boottime_ms()
@@ -135,12 +138,12 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
     decided = _idle(cluster, [name for name in names if name != victim], cut)
     lost = cluster.lost_at(dc, cut)
     if lost is None:
-        raise LabError(f"the log of {dc} does not say that {victim} was lost")
+        raise LabError(f"{dc} did not log the loss of {victim}")
     return f"{(idle - begun) / 1000:.1f}", f"{share:.2f}", f"{(decided - lost) / 1000:.2f}"
 
 
 def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> int:
-    """When the last start command had ended."""
+    """Start the nodes and return the time at which the last start command finished."""
     with ThreadPoolExecutor(len(names)) as pool:
         started = []
         first = time.monotonic()
@@ -149,12 +152,12 @@ def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> in
             started.append(pool.submit(start, name))
         for each in started:
             each.result()
-    say(f"  the start commands took {time.monotonic() - first:.0f} s")
+    print_line(f"  the start commands took {time.monotonic() - first:.0f} s")
     return boottime_ms()
 
 
 def _idle(cluster: Ours, names: list[str], since: int) -> int:
-    """When the first node said that the DC of all these has nothing to do."""
+    """Wait until the first node reports an idle cluster with all of `names`, and return that time."""
     while boottime_ms() < since + LIMIT_MS:
         state = cluster.state(names[0])
         if state is not None and state.idle and len(state.members) == len(names):

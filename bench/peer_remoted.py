@@ -1,4 +1,4 @@
-"""Pacemaker's daemon for remote nodes. Its package can't be installed beside pacemaker, so it is unpacked."""
+"""Provides pacemaker-remoted by unpacking its Debian package, which conflicts with the pacemaker package."""
 
 import subprocess
 import tempfile
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from bench.peer import TOOLS, missing
+from bench.pacemaker_cluster import TOOLS, missing
 
 PACKAGE = "pacemaker-remote"
 DAEMON = Path(TOOLS, "pacemaker-remoted")
@@ -15,7 +15,7 @@ FETCH_S = 60
 
 @contextmanager
 def peer_remoted(named: Path | None) -> Iterator[Path | str]:
-    """The daemon, where the lab's nodes see it; or why there is none. Nothing is installed, and nothing is left."""
+    """Provide a path to pacemaker-remoted that lab nodes can use, or a string that explains why it is unavailable."""
     if reason := missing():
         yield reason
     elif named is not None:
@@ -28,16 +28,16 @@ def peer_remoted(named: Path | None) -> Iterator[Path | str]:
 
 
 def _fetched(directory: Path) -> Path | str:
-    """Of the very version of the installed pacemaker, whose libraries it uses."""
+    """Download and unpack the version that matches the installed Pacemaker libraries."""
     script = f"apt-get -qq download \"{PACKAGE}=$(dpkg-query -Wf '${{Version}}' pacemaker)\" && dpkg -x ./*.deb ."
     try:
         done = subprocess.run(
             ["sh", "-c", script], cwd=directory, capture_output=True, text=True, timeout=FETCH_S, check=False
         )
     except subprocess.TimeoutExpired:
-        trouble = f"no answer in {FETCH_S} s"
+        trouble = f"timed out after {FETCH_S} s"
     else:
         if not done.returncode:
             return directory / DAEMON.relative_to("/")
         trouble = done.stderr.strip().rpartition("\n")[2]
-    return f"apt-get can't fetch {PACKAGE} ({trouble}): name its daemon with --peer-remoted"
+    return f"cannot download {PACKAGE} ({trouble}); give the path of pacemaker-remoted with --peer-remoted"

@@ -1,18 +1,17 @@
-"""Remote nodes: until they are connected, until their services run, and the loss of the member that connects to them.
+"""Measures connecting to remote nodes, starting their services, and failing over their connections.
 
 usage: python -m bench.remote_nodes [--remotes N] [--services N] [--light N] [--runs N] [--only ours|peer|light] ...
 
-Three members with a power switch. All connections prefer one member that is not the DC, and Dummy services run on
-remote nodes only. Each step ends when all is in its place and nothing is left to do. Then ours alone with --light
-machines (bench.light_machines: real TLS links and cores in one process, no executors), each with one service.
+The cluster has three members and a power switch. All connections prefer one member other than the DC, and Dummy
+services run only on remote nodes. Each step ends when the cluster is idle with all resources in place. Pacekeeper is
+also measured with lightweight remote nodes (bench.light_machines) that run one service each.
 
-Both get the same configuration, in which Pacemaker does not slow down for the machine's load. And all nodes acknowledge
-TCP segments at once (`quickack`): Pacemaker's controller waits for the answer to each request to a remote node, and
-with Linux's delayed acknowledgements that takes 44 ms, a third of a second for each probe, one after the other.
---delayed-acks leaves them on; 100 services then need a --limit of 900. Each keeps its own node-action-limit: with our
-64 the peer takes several times as long.
+Both products get the same configuration, with Pacemaker's load throttling disabled. Delayed TCP acknowledgements are
+disabled too, because they add 44 ms to each of Pacemaker's sequential requests, or a third of a second per probe. With
+--delayed-acks, 100 services need --limit 900. Each product keeps its default node-action-limit, because Pacekeeper's
+value of 64 makes Pacemaker several times slower.
 
-Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run.
+Debian's pacemaker-remote package conflicts with pacemaker, so it is downloaded and unpacked for the run.
 """
 
 import argparse
@@ -27,21 +26,21 @@ import msgspec
 from lxml import etree
 
 from bench import service
-from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
 from bench.light_machines import READY
-from bench.many import LOOK_S, PROVIDERS, QUIET_S
-from bench.ours import Ours
-from bench.peer import PACEMAKER_LOG, Peer, versions
+from bench.many import POLL_S, PROVIDERS, QUIET_S
+from bench.pacekeeper_cluster import Ours
+from bench.pacemaker_cluster import PACEMAKER_LOG, Peer, versions
 from bench.peer_remoted import peer_remoted
+from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from cib.document import Document
 from cib.requests import Request
 from crmd.client import Client, ClientError
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE
+from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE
 from lab.namespaces.lab import NETWORK, Lab, available
 from lab.namespaces.node import INTERFACE, LabError
-from lab.namespaces.remote_machines import add_machine
-from lab.observer import placements
+from lab.namespaces.remote_nodes import add_machine
 from lab.probe import boottime_ms
+from lab.status_recorder import placements
 
 MEMBERS = ("node1", "node2", "node3")
 CONNECTION = 'class="ocf" provider="pacemaker" type="remote"'
@@ -54,11 +53,11 @@ _ON_REMOTES = (
 )
 
 Placed = Callable[[dict[str, str]], bool]
-"""Whether all is in its place, by the node of each active resource."""
+"""A test of whether all resources are in place, given the node of each active resource."""
 
 
 class Run(msgspec.Struct, frozen=True):
-    """One cluster's life; times in milliseconds."""
+    """The results of one run. Times are in milliseconds."""
 
     connected: int
     started: int
@@ -68,16 +67,16 @@ class Run(msgspec.Struct, frozen=True):
 
 
 ROWS = {
-    "connected": "connections added, until all stand, ms",
-    "started": "services added, until all run, ms",
-    "after_cut": "power cut of the member, until all stand again, ms",
-    "after_loss": "the same from the known loss, ms",
-    "restarted": "services started anew for it",
+    "connected": "connecting to all remote nodes, ms",
+    "started": "starting all services, ms",
+    "after_cut": "power cut to reconnection, ms",
+    "after_loss": "detection to reconnection, ms",
+    "restarted": "services restarted by the failover",
 }
 
 
 class OurSite:
-    """Pacekeeper on members and remote machines."""
+    """A Pacekeeper cluster with remote nodes."""
 
     def __init__(self, lab: Lab, remotes: list[str]) -> None:
         self.cluster = Ours(lab)
@@ -91,7 +90,7 @@ class OurSite:
         _start_members(self.cluster, _document(lab).replace("</nodes>", f"{entries}</nodes>"))
 
     def _start_machines(self, lab: Lab) -> list[str]:
-        """Their fingerprints."""
+        """Start the remote nodes and return their certificate fingerprints."""
         machines = [add_machine(lab, name) for name in self.remotes]
         for each in machines:
             each.boot()
@@ -99,7 +98,7 @@ class OurSite:
         return [each.fingerprint for each in machines]
 
     def connection(self, name: str) -> str:
-        """Its primitive."""
+        """Return the XML of a remote node's connection resource."""
         return service.primitive(name, CONNECTION, "10s", server=self.cluster.lab[name].address)
 
     def load(self, member: str, section: str, xml: str) -> None:
@@ -108,12 +107,12 @@ class OurSite:
             client.apply([Request("replace", section=section, xml=xml.encode())])
 
     def document(self, member: str) -> bytes:
-        """The whole CIB."""
+        """Return the complete CIB."""
         with Client.connect(self.cluster.lab[member].directories()) as client:
             return client.query()
 
     def rested_at(self, member: str, since_ms: int, until_ms: int, placed: Placed) -> int | None:
-        """When nothing was left to do; None while not all is in its place."""
+        """Return the time at which the cluster became idle, or None if resources are not yet in place."""
         with Client.connect(self.cluster.lab[member].directories()) as client:
             client.wait_idle(max(1, until_ms - boottime_ms()))
             at = boottime_ms()
@@ -121,7 +120,7 @@ class OurSite:
 
 
 class LightSite(OurSite):
-    """Pacekeeper on members; all machines are one process on one node, and share its certificate."""
+    """A Pacekeeper cluster whose remote nodes share one process and one certificate."""
 
     def _start_machines(self, lab: Lab) -> list[str]:
         host = add_machine(lab, "machines")
@@ -132,13 +131,13 @@ class LightSite(OurSite):
         return [host.fingerprint] * len(self.remotes)
 
     def connection(self, name: str) -> str:
-        """Its primitive."""
+        """Return the XML of a remote node's connection resource."""
         address, port = self.cluster.lab["machines"].address, FIRST_PORT + self.remotes.index(name)
         return service.primitive(name, CONNECTION, "10s", server=address, port=str(port))
 
 
 class PeerSite:
-    """Pacemaker on members, pacemaker-remoted on the machines."""
+    """A Pacemaker cluster with remote nodes."""
 
     def __init__(self, lab: Lab, remotes: list[str], daemon: Path) -> None:
         self.cluster = Peer(lab)
@@ -155,7 +154,7 @@ class PeerSite:
         _start_members(self.cluster, _document(lab))
 
     def connection(self, name: str) -> str:
-        """Its primitive."""
+        """Return the XML of a remote node's connection resource."""
         return service.primitive(name, CONNECTION, "10s", server=self.cluster.lab[name].address)
 
     def load(self, member: str, section: str, xml: str) -> None:
@@ -163,11 +162,14 @@ class PeerSite:
         self.cluster.load(member, section, xml)
 
     def document(self, member: str) -> bytes:
-        """The whole CIB."""
+        """Return the complete CIB."""
         return self.cluster.tool(member, "cibadmin", "--query").encode()
 
     def rested_at(self, member: str, since_ms: int, until_ms: int, placed: Placed) -> int | None:
-        """The same, as its log says: its tools, which take part of the processor, are asked only once it was idle."""
+        """Return the logged time at which the cluster became idle, or None if resources are not yet in place.
+
+        Pacemaker's tools run only once it is idle, because they would compete for the CPU.
+        """
         if not self._was_idle(member) or self.cluster.idle_at(since_ms) is None:
             return None
         if not placed(self.cluster.status(member)[1]):
@@ -176,38 +178,38 @@ class PeerSite:
         return self.cluster.idle_at(since_ms)
 
     def _was_idle(self, dc: str) -> bool:
-        """Whether its last change of state was that; to take its logs of many MB apart each time would slow it."""
+        """Return whether the DC's last logged state is idle, without parsing the whole log."""
         log = self.cluster.lab[dc].file(PACEMAKER_LOG).read_bytes()
         return b"-> S_IDLE" in log[log.rfind(b"State transition") :].partition(b"\n")[0]
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it should."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(
         prog="python -m bench.remote_nodes", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--remotes", type=int, default=10)
     parser.add_argument("--services", type=int, default=100)
-    parser.add_argument("--light", type=int, default=100, help="light machines; 0: none")
+    parser.add_argument("--light", type=int, default=100, help="number of lightweight remote nodes (0 to skip)")
     parser.add_argument("--runs", type=int, default=1)
-    parser.add_argument("--agents", choices=PROVIDERS, default="debian", help="whose Dummy Pacekeeper runs")
+    parser.add_argument("--agents", choices=PROVIDERS, default="debian", help="the Dummy agent that Pacekeeper uses")
     parser.add_argument("--only", choices=("ours", "peer", "light"))
-    parser.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="for each step")
+    parser.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="timeout for each step")
     parser.add_argument("--delayed-acks", action="store_true")
-    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="in the place of Debian's")
+    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="use this pacemaker-remoted binary")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
-        say(f"left out: {reason}")
+        print_line(f"skipped: {reason}")
         return 0
-    say(f"{machine()}\n{options.services} services on {options.remotes} remote nodes, {len(MEMBERS)} members")
+    print_line(f"{machine()}\n{options.services} services on {options.remotes} remote nodes, {len(MEMBERS)} members")
     runs: dict[str, list[Run]] = {"ours": [], "peer": [], "light": []}
     wanted = [options.only] if options.only else [side for side in runs if side != "light" or options.light]
     code = 0
     try:
         with peer_remoted(options.peer_remoted) if "peer" in wanted else nullcontext("") as daemon:
             if daemon:
-                say(f"left out: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
+                print_line(f"skipped: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
             for side in wanted * options.runs:
                 if side != "peer" or isinstance(daemon, Path):
                     runs[side].append(_run(side, options, Path(daemon)))
@@ -216,16 +218,16 @@ def main() -> int:
     except (LabError, ClientError) as error:
         sys.stderr.write(f"remote_nodes: {error}\n")
         code = 1
-    rows = [("", "Pacekeeper", "Pacemaker", "Pacemaker takes", f"Pacekeeper, {options.light} light machines")]
+    rows = [("", "Pacekeeper", "Pacemaker", "Pacemaker / Pacekeeper", f"Pacekeeper, {options.light} lightweight nodes")]
     for field, title in ROWS.items():
         ours, peer, light = ([getattr(run, field) for run in side] for side in runs.values())
         rows.append((title, cell(ours), cell(peer), "" if field == "restarted" else ratio(ours, peer), cell(light)))
-    say("\n" + table(rows))
+    print_line("\n" + table(rows))
     return code
 
 
 def _run(side: str, options: argparse.Namespace, daemon: Path) -> Run:
-    say(f"{side}: the nodes start")
+    print_line(f"{side}: starting the nodes")
     light = side == "light"
     remotes = [f"remote{number}" for number in range(options.light if light else options.remotes)]
     services = [f"service{number}" for number in range(options.light if light else options.services)]
@@ -246,10 +248,10 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     site.load(dc, "constraints", _constraints(dc, holder, places))
 
     def rest(what: str, since_ms: int, placed: Placed) -> int:
-        """How long it took."""
+        """Wait until the resources are in place and return the elapsed milliseconds."""
         while (at := site.rested_at(dc, since_ms, since_ms + limit_ms, placed)) is None:
-            _pause(since_ms + limit_ms, f"not in {limit_ms // 1000} s (--limit): {what}", LOOK_S)
-        say(f"  {what} after {at - since_ms} ms")
+            _pause(since_ms + limit_ms, f"timed out after {limit_ms // 1000} s (--limit) waiting until {what}", POLL_S)
+        print_line(f"  {what} after {at - since_ms} ms")
         return at - since_ms
 
     def add(what: str, more: str, placed: Placed) -> int:
@@ -269,7 +271,7 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     def taken_up(where: dict[str, str]) -> bool:
         return all_run(where) and all(where.get(name, holder) != holder for name in remotes)
 
-    connected = add("all connections stand", "".join(map(site.connection, remotes)), all_held)
+    connected = add("all remote nodes are connected", "".join(map(site.connection, remotes)), all_held)
     dummy = f'class="ocf" provider="{provider}" type="Dummy"'
     started = add("all services run", "".join(service.primitive(name, dummy, "10s") for name in services), all_run)
 
@@ -277,8 +279,8 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     starts, cut = _starts(site.document(dc)), boottime_ms()
     lab.power_cut(holder)
     while (lost := site.cluster.lost_at(dc, cut)) is None:
-        _pause(cut + limit_ms, f"{dc} does not miss {holder}", 0.02)
-    after_loss = rest("others have the connections", lost, taken_up)
+        _pause(cut + limit_ms, f"{dc} did not detect the loss of {holder}", 0.02)
+    after_loss = rest("all connections have failed over", lost, taken_up)
     return Run(connected, started, lost - cut + after_loss, after_loss, len(_starts(site.document(dc)) - starts))
 
 
@@ -289,7 +291,7 @@ def _pause(until_ms: int, failure: str, seconds: float) -> None:
 
 
 def _starts(document: bytes) -> set[str]:
-    """The keys of the services' last starts."""
+    """Return the transition keys of the services' latest starts."""
     entries = etree.fromstring(document).iterfind(".//lrm_resource[@type='Dummy']/lrm_rsc_op[@operation='start']")
     return {entry.get("transition-key", "") for entry in entries}
 

@@ -1,13 +1,13 @@
-"""The policy engine on generated clusters: its warm worker against crm_simulate, and against its own growth.
+"""Measures the scheduler's CPU time on generated clusters and compares it with Pacemaker's crm_simulate.
 
 usage: python -m bench.scheduling [--largest N] [--repeat N]
 
-Two questions: `start`, where everything is to be probed and started, and `lost`, where all of that runs and one node is
-gone; and of clusters with resources of every kind (see bench.generated) `mixed idle`, `mixed lost` and `mixed cold`.
-Figures are processor milliseconds, which other load on the machine disturbs least. Ours: reading the document and
-deciding in a worker process that runs already, as it does beside a DC, and deciding alone (the worker is kept up to
-date by patches). The peer's: the whole process crm_simulate, its start and printing included (its scheduler daemon has
-no door of its own); what it takes for an empty cluster is shown so that it can be taken off.
+In the case `start`, every resource must be probed and started. In `lost`, all are running and one node has failed. The
+`mixed` cases use all kinds of resource (see bench.generated).
+
+Pacekeeper is measured in a running worker, as on a DC, both with and without loading the CIB. Pacemaker's scheduler
+daemon cannot be called directly, so the whole crm_simulate process is measured. Its time for an empty cluster is
+printed so that it can be subtracted.
 """
 
 import argparse
@@ -24,11 +24,11 @@ from types import TracebackType
 
 import msgspec
 
-from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.generated import SITUATIONS, cluster, mixed, without
-from bench.peer import TOOLS, missing, versions
+from bench.pacemaker_cluster import TOOLS, missing, versions
+from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
-from ipc.frames import FrameReader, encode_frame
+from ipc.transport.framing import FrameReader, encode_frame
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from pengine.wire import ApplyPatch, LoadDocument, Outcome, Schedule, WorkerRequest, decode_reply, encode_request
@@ -41,7 +41,7 @@ NOW = 1_700_000_000
 
 
 class Figure(msgspec.Struct, frozen=True):
-    """One cluster, one question; processor milliseconds. `peer` is 0 where there is none."""
+    """The CPU milliseconds for one cluster and case. `peer` is 0 if Pacemaker was not measured."""
 
     question: str
     primitives: int
@@ -53,25 +53,25 @@ class Figure(msgspec.Struct, frozen=True):
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.scheduling", description=__doc__)
-    parser.add_argument("--largest", type=int, default=SIZES[-1], help="the most primitives")
+    parser.add_argument("--largest", type=int, default=SIZES[-1], help="maximum number of primitives")
     parser.add_argument("--repeat", type=int, default=5)
     options = parser.parse_args()
     clean_up_on_sigterm()
-    say(machine())
+    print_line(machine())
     if reason := missing():
-        say(f"left out: crm_simulate: {reason}")
+        print_line(f"skipped: crm_simulate: {reason}")
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory)
         if not reason:
             floor = statistics.median(_simulate_ms(_written(path, cluster(0, 1))) for _ in range(options.repeat))
-            say(f"{versions()}; crm_simulate on an empty cluster: {floor:.0f} ms")
+            print_line(f"{versions()}; crm_simulate on an empty cluster: {floor:.0f} ms")
         try:
             figures = list(_measure(path, options.largest, options.repeat, with_peer=not reason))
         except KeyboardInterrupt:
             return 130
-    say("\n" + _report(figures))
+    print_line("\n" + _report(figures))
     return 0
 
 
@@ -102,23 +102,23 @@ def _figure(question: str, primitives: int, nodes: int, file: Path, repeat: int,
     actions = len(outcome.graph.synapses)
     if with_peer and (theirs := _peer_actions(file)) != actions:
         raise RuntimeError(
-            f"not the same decision: {actions} actions here, {theirs} of crm_simulate ({question}, "
-            f"{primitives} primitives, {nodes} nodes)"
+            f"the transitions differ: Pacekeeper has {actions} actions and crm_simulate has {theirs} "
+            f"({question}, {primitives} primitives, {nodes} nodes)"
         )
     figure = Figure(question, primitives, nodes, actions, statistics.median(both), statistics.median(decide), peer)
-    say(f"  {figure}")
+    print_line(f"  {figure}")
     return figure
 
 
 def _peer_actions(file: Path) -> int:
-    """How many actions the peer's graph for the same cluster has."""
+    """Return the number of actions in Pacemaker's transition for a CIB file."""
     graph = file.with_suffix(".graph")
     _simulate_ms(file, "--run", "--save-graph", str(graph))
     return graph.read_text().count("<synapse ")
 
 
 def _report(figures: list[Figure]) -> str:
-    rows = [("processor ms", "actions", "read, decide", "decide", "crm_simulate", "read, decide / peer", "growth")]
+    rows = [("CPU ms", "actions", "read, decide", "decide", "crm_simulate", "read, decide / peer", "growth")]
     smaller: dict[tuple[str, int], Figure] = {}
     for one in sorted(figures, key=lambda figure: (figure.question, figure.nodes, figure.primitives)):
         before = smaller.get((one.question, one.nodes))
@@ -144,7 +144,7 @@ def _report(figures: list[Figure]) -> str:
 
 
 class WarmWorker:
-    """The policy engine's process, asked over its pipes as a controller does."""
+    """A scheduler process that is driven through its pipes, as by a controller."""
 
     def __init__(self) -> None:
         self._process = subprocess.Popen(
@@ -162,7 +162,7 @@ class WarmWorker:
         self._process.wait()
 
     def ask(self, request: Schedule, *before: LoadDocument | ApplyPatch) -> Outcome:
-        """Send it all, wait for the one answer."""
+        """Send the messages in `before` and then the request, and return the result."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         messages: list[WorkerRequest] = [*before, request]
@@ -172,30 +172,30 @@ class WarmWorker:
         while True:
             data = os.read(self._process.stdout.fileno(), 1 << 20)
             if not data:
-                raise RuntimeError("the policy engine's worker ended")
+                raise RuntimeError("the scheduler process exited")
             for payload in self._frames.feed(data):
                 answer = decode_reply(payload)
                 if not isinstance(answer, Outcome):
-                    raise RuntimeError(f"the policy engine refuses: {answer.reason}")
+                    raise RuntimeError(f"the scheduler rejected the request: {answer.reason}")
                 return answer
 
     def timed_ms(self, *before: LoadDocument | ApplyPatch) -> float:
-        """The worker's processor time for one question."""
+        """Return the CPU milliseconds of one scheduler run."""
         return self.timed(Schedule(1, NOW), *before)[0]
 
     def timed(self, request: Schedule, *before: LoadDocument | ApplyPatch) -> tuple[float, Outcome]:
-        """The worker's processor time (ms) until it has answered, and its answer."""
+        """Return the CPU milliseconds and the result of one scheduler run."""
         self._wait_until_idle()
         begun = self._cpu_ms()
         outcome = self.ask(request, *before)
         return self._cpu_ms() - begun, outcome
 
     def _wait_until_idle(self) -> None:
-        """What the worker tidies up after an answer does not count for the next."""
+        """Wait until the worker sleeps, so that its cleanup is not counted towards the next run."""
         end = time.monotonic() + 60
         while Path(f"/proc/{self._process.pid}/stat").read_text().rpartition(")")[2].split()[0] != "S":
             if time.monotonic() > end:
-                raise RuntimeError("the policy engine's worker does not come to rest")
+                raise RuntimeError("the scheduler process did not become idle")
             time.sleep(0.002)
 
     def _cpu_ms(self) -> float:
@@ -203,7 +203,7 @@ class WarmWorker:
 
 
 def _simulate_ms(file: Path, *options: str) -> float:
-    """The processor time of one crm_simulate."""
+    """Return the CPU milliseconds of one crm_simulate run."""
     command = [f"{TOOLS}/crm_simulate", "--xml-file", str(file), *(options or ("--run",))]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         _, status, usage = os.wait4(process.pid, 0)

@@ -1,9 +1,9 @@
-"""How long the shell takes, beside crmsh on the same files: what people wait for all day.
+"""Compares the latency of common `crm` commands with crmsh on the same CIB files.
 
 usage: python -m bench.shell [--batches N]
 
-Each figure is for one call on a file (CIB_file), as `bench.commands` measures it. The prompt: from its start until it
-stands there and takes keys. Completion: what Tab costs at a prompt that has read the configuration, 1,000 resources.
+Commands are measured as in bench.commands. The benchmark also measures the time until the interactive prompt accepts
+input, and tab completion with 1,000 resources.
 """
 
 import argparse
@@ -18,14 +18,14 @@ from pathlib import Path
 import pexpect
 
 from bench.commands import Call, calls, row
-from bench.figures import cell, machine, say, table
 from bench.generated import cluster, without
-from bench.peer import TOOLS
-from crmsh.levels.framework import ShellSession
+from bench.pacemaker_cluster import TOOLS
+from bench.reporting import cell, machine, print_line, table
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from lab.namespaces.node import COMMANDS
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 
 LOADED = 200
 TYPED = 10_000
@@ -34,7 +34,7 @@ LINES = ("resource move r9", "configure location l r9", "configure primitive p D
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.shell", description=__doc__)
     parser.add_argument("--batches", type=int, default=5)
     options = parser.parse_args()
@@ -42,11 +42,9 @@ def main() -> int:
     if shutil.which("crm", path=TOOLS):
         shells.append(f"{TOOLS}/crm")
     else:
-        say(f"left out: crmsh is not in {TOOLS} (Debian: crmsh)")
-    say(machine())
-    rows: list[tuple[str, ...]] = [
-        ("ms for one call", "processor: ours", "crmsh", "ours / crmsh", "elapsed: ours", "crmsh")
-    ]
+        print_line(f"skipped: crmsh is not in {TOOLS} (Debian: crmsh)")
+    print_line(machine())
+    rows: list[tuple[str, ...]] = [("ms for one call", "CPU: ours", "crmsh", "ours / crmsh", "elapsed: ours", "crmsh")]
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
         for size in (10, 500):
@@ -64,7 +62,7 @@ def main() -> int:
             ("status", "10.xml", ["status"]),
             ("resource status", "10.xml", ["resource", "status"]),
             (f"load of {LOADED} primitives and commit", "new.xml", load),
-            ("resource stop, 16 nodes and 1000 resources that run", "new.xml", stop),
+            ("resource stop, 16 nodes and 1000 running resources", "new.xml", stop),
         )
         for label, file, words in cases:
             environment = {**os.environ, "CIB_file": f"{directory}/{file}", "HOME": name}
@@ -75,19 +73,19 @@ def main() -> int:
             rows.append(row(label, found[0], found[1] if found[1:] else []))
         environment = {**os.environ, "CIB_file": f"{directory}/10.xml", "HOME": name, "TERM": "xterm"}
         prompts = [[_prompt(shell, environment) for _ in range(options.batches)] for shell in shells]
-        rows.append(row("prompt that takes keys", prompts[0], prompts[1] if prompts[1:] else []))
-        say("\n" + table(rows))
-        say(
+        rows.append(row("time to interactive prompt", prompts[0], prompts[1] if prompts[1:] else []))
+        print_line("\n" + table(rows))
+        print_line(
             _typed_and_loaded(
                 directory, shells[0], options.batches, {**environment, "CIB_file": f"{directory}/new.xml"}
             )
         )
-        say(_completion(directory / "1000.xml"))
+        print_line(_completion(directory / "1000.xml"))
     return 0
 
 
 def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: dict[str, str]) -> str:
-    """What a long text costs on standard input, and by `load update`."""
+    """Compare the CPU time of loading a long configuration from standard input and with `load update`."""
     service = (
         "primitive a{n} Dummy op monitor interval=10s\nprimitive b{n} Dummy op monitor interval=10s\n"
         "group site{n} a{n} b{n}\nlocation at{n} site{n} 5: node1\norder after{n} Mandatory: r9 site{n}\n"
@@ -98,11 +96,11 @@ def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: di
         script = f'cp {directory}/10.xml {directory}/new.xml; exec "$0" configure {way}{directory}/long'
         costs[way] += [call.cpu_ms for call in calls(["sh", "-c", script, shell], 1, environment, list)]
     typed, loaded = map(cell, costs.values())
-    return f"{TYPED} lines, processor: {typed} ms on standard input, {loaded} ms by load update"
+    return f"{TYPED} lines, CPU: {typed} ms on standard input, {loaded} ms with load update"
 
 
 def _prompt(shell: str, environment: dict[str, str]) -> Call:
-    """Start a shell and wait for its prompt, from which on it takes keys."""
+    """Measure the time from starting a shell until its prompt appears."""
     began = time.monotonic()
     child = pexpect.spawn(shell, env=environment, timeout=PROMPT_S, dimensions=(24, 80))
     child.expect("# ")
@@ -114,7 +112,7 @@ def _prompt(shell: str, environment: dict[str, str]) -> Call:
 
 
 def _completion(path: Path) -> str:
-    """What one answer of Tab costs, for several lines."""
+    """Measure tab completion for several command lines."""
     path.write_text(cluster(1000, 3))
     session = ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO(), path=[LEVEL])
     lines = []

@@ -1,6 +1,6 @@
-"""What is wrong with a configuration that is valid: things that the cluster would ignore or do otherwise than meant.
+"""Semantic checks of a schema-valid configuration: settings that the cluster would ignore or apply unexpectedly.
 
-Source: what `crm_verify` reports, and sentences of ours that say what to do about it.
+Source: the problems that Pacemaker's `crm_verify` reports. The wording and the advice are our own.
 """
 
 from __future__ import annotations
@@ -11,42 +11,43 @@ from difflib import get_close_matches
 from msgspec.structs import replace
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
-from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
-from cib.catalogue.problems import problem
+from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.resource_meta import META_BY_NAME
-from cib.catalogue.runners import sentence, why_not_run
+from cib.catalogue.supported_resource_classes import not_run_message, why_not_run
+from cib.catalogue.value_checks import problem
 from cib.checking.bundle_storage import check_bundle_storage
-from cib.checking.placement import check_placement
-from cib.checking.start_loops import described, start_loops
+from cib.checking.contradictory_constraints import check_placement
+from cib.checking.failure_tolerance import check_failure_tolerance
+from cib.checking.ordering_loops import describe_loop, ordering_loops
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
 from cib.document import Document
 from cib.errors import SchemaError
-from cib.tree.name_values import BOOTSTRAP_OPTIONS
-from cib.tree.schema_versions import is_former
+from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
+from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element, elements, name_of
-from cib.upgrade.present_form import present_form
+from cib.upgrade.in_memory_upgrade import upgrade_in_memory
 from cib.values.dates import parse_instant
-from cib.values.posix_pattern import posix_pattern
-from cib.values.posix_syntax import PatternError
-from cib.values.reports import Report, Severity
+from cib.values.regex_matcher import posix_pattern
+from cib.values.regex_parser import PatternError
 from cib.values.scalars import ValueFormatError, boolean_or, parse_interval_ms
+from cib.values.validation_reports import Report, Severity
 from ipc.agent_classes import NEVER_PROMOTED
 
 _RESOURCE_NAMES = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "tag"})
 _OF_AGENTS = ("hostName_", "azure-events_", "azure-events-az_")
-"""How the names begin that Azure's agents of resource-agents keep among the cluster's options."""
+"""Prefixes of the cluster properties in which the Azure agents of resource-agents store their state."""
 _ONCE_ONLY = frozenset({"start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload"})
 
 
 def check(document: Document) -> tuple[Report, ...]:
-    """Return errors and warnings about a valid document, options first, then in document order.
+    """Return the errors and warnings for a schema-valid document, options first and then in document order.
 
-    It is looked at in the form in which it is used. Where that can't be had, this is what is wrong.
+    A document with an old schema is upgraded in memory first. If that fails, the upgrade errors are returned.
     """
     changes: tuple[Report, ...] = ()
-    if is_former(document.root.get("validate-with", "")):
+    if is_legacy_schema(document.root.get("validate-with", "")):
         try:
-            root, changes = present_form(document.root)
+            root, changes = upgrade_in_memory(document.root)
         except SchemaError as error:
             return (Report("schema.former", "error", error.text, "cib"), *error.reports)
         document = document if root is document.root else Document(root)
@@ -56,6 +57,7 @@ def check(document: Document) -> tuple[Report, ...]:
         *_check_fencing(document, options),
         *_check_nodes(document),
         *_check_resources(document),
+        *check_failure_tolerance(document),
         *_check_constraints(document),
         *check_placement(document, options),
         *check_bundle_storage(document, options),
@@ -81,24 +83,33 @@ def _check_options(document: Document, options: ClusterOptions) -> Iterable[Repo
         option = OPTION_BY_NAME.get(CLUSTER_NAMES_OF_3.get(name, name))
         expected = problem(option, value) if option is not None else ""
         if expected:
-            text = f"option {name} has the value '{value}', expected {expected}; its default is used"
+            text = f"option {name} has the value '{value}', expected {expected}. The default is used instead"
             yield _report("option.value", "error", text, pair)
         elif option is not None and name != option.name and options.values.get(option.name, value) != value:
-            text = f"option {name}={value} counts for nothing: {option.name}, its present name, is set as well"
+            text = (
+                f"option {name}={value} is ignored because it is also set under its current name, "
+                f"{option.name}. Remove it with 'crm_attribute --type crm_config --name {name} --delete'"
+            )
             yield _report("option.twice", "warning", text, pair)
         elif name == "remove-after-stop" and boolean_or(value, default=False):
-            text = "option remove-after-stop is deprecated, and later versions of Pacemaker drop it"
+            text = (
+                "option remove-after-stop is deprecated. Remove it with 'crm_attribute --type crm_config "
+                "--name remove-after-stop --delete'"
+            )
             yield _report("option.deprecated", "warning", text, pair)
         parent = pair.getparent()
-        # Tools keep options of their own in sets of their own: those are none of the cluster's.
+        # Tools store their own options in other property sets. Those are not cluster options.
         own = parent is not None and parent.get("id") == BOOTSTRAP_OPTIONS
         if own and name and option is None and not name.startswith(_OF_AGENTS):
             near = get_close_matches(name, sorted(OPTION_BY_NAME), n=1)
             hint = f"; did you mean '{near[0]}'?" if near else ""
-            yield _report("option.unknown", "warning", f"the cluster has no option '{name}'{hint}", pair)
+            yield _report("option.unknown", "warning", f"unknown cluster option '{name}'{hint}", pair)
     fences = options.values.get("no-quorum-policy", "").lower() in ("fence", "suicide")
     if fences and not options.stonith_enabled:
-        text = f"no-quorum-policy={options.values['no-quorum-policy']} needs fencing, which is disabled; stop is used"
+        text = (
+            f"no-quorum-policy={options.values['no-quorum-policy']} is treated as stop because fencing is "
+            "disabled. Enable fencing, or run 'crm configure property no-quorum-policy=stop'"
+        )
         yield _report("option.policy", "error", text, section)
 
 
@@ -106,9 +117,10 @@ def _check_fencing(document: Document, options: ClusterOptions) -> Iterable[Repo
     needs_device = options.stonith_enabled and not options.watchdog_timeout_ms
     if needs_device and not any(each.standard == "stonith" for each in resources(document)):
         text = (
-            "no resource will be started: fencing is enabled (stonith-enabled, on by default), but there is no fencing "
-            "device. Configure a resource of class stonith, or set stonith-enabled=false if no data is shared "
-            "between the nodes; with shared data a cluster without fencing destroys it sooner or later"
+            "no resource will be started: fencing is enabled (stonith-enabled, on by default), but "
+            "there is no fencing device. Configure one (see 'crm help manual fencing'). Without "
+            "fencing, split brain can corrupt shared data. Only if the nodes share no data, you can "
+            "disable fencing with 'crm configure property stonith-enabled=false'"
         )
         yield _report("fencing.none", "error", text, None)
 
@@ -168,7 +180,7 @@ def _is_promotable(clone: Element) -> bool:
 
 
 def _check_clone(clone: Element) -> Iterable[Report]:
-    """A promotable clone needs an agent that can promote, which no init script and no systemd unit can."""
+    """Report promotable clones of init scripts or systemd units, which cannot be promoted."""
     for primitive in clone.iterdescendants("primitive") if _is_promotable(clone) else ():
         standard = primitive.get("class")
         if standard in NEVER_PROMOTED:
@@ -177,18 +189,23 @@ def _check_clone(clone: Element) -> Iterable[Report]:
                 f"Resource {name}:0 is of type {standard} and therefore cannot be used as a promotable clone resource; "
                 f"use an agent of class ocf, or remove 'promotable' from {clone.get('id')}"
             )
-            yield _report("clone.promotable", "error", text, clone)
+            yield replace(_report("clone.promotable", "error", text, clone), resources=(name,), value=standard)
 
 
 def _check_template(document: Document, primitive: Element) -> Iterable[Report]:
     name = primitive.get("template")
     section = document.section("resources")
     if name is not None and section is not None and document.child(section, "template", name) is None:
-        yield _report("template.kind", "error", f"'{name}' is not a template; the resource is ignored", primitive)
+        yield _report(
+            "template.kind",
+            "error",
+            f"'{name}' is not a template; the resource that refers to it is ignored",
+            primitive,
+        )
 
 
 def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:
-    """Whatever Pacekeeper has no runner for."""
+    """Report a primitive whose resource class Pacekeeper does not support."""
     section, name = document.section("resources"), primitive.get("template")
     template = document.child(section, "template", name) if section is not None and name is not None else None
     agent = primitive if template is None else template
@@ -199,12 +216,21 @@ def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:
 
 def _check_votes(document: Document) -> Iterable[Report]:
     for name in sorted(set(voters(document)).intersection(voteless_nodes(document))):
-        text = f"it has a vote, and a resource brings a node of the same name; without a vote it is '{name}:remote'"
+        text = (
+            "this node is listed as a voting cluster node, but a resource defines a remote, guest or bundle "
+            "node with the same name. If they are the same node, run 'crm configure edit' and declare it as "
+            f"'{name}:remote'"
+        )
         yield Report("node.vote", "warning", text, "node", name)
 
 
 def _not_run(element: Element, name: str, why: str) -> Report:
-    return _report("resource.not-run", "warning", f"{sentence(name, why)}; what needs it does not start", element)
+    return _report(
+        "resource.not-run",
+        "warning",
+        f"{not_run_message(name, why)}. Resources that depend on it will not start",
+        element,
+    )
 
 
 def _check_operations(holder: Element) -> Iterable[Report]:
@@ -217,12 +243,15 @@ def _check_operations(holder: Element) -> Iterable[Report]:
             yield _report("op.interval", "error", f"interval '{error.value}' is not {error.expected}", operation)
             continue
         if interval_ms and name in _ONCE_ONLY:
-            yield _report("op.recurring", "error", f"{name} cannot be repeated, expected interval 0", operation)
+            yield _report(
+                "op.recurring", "error", f"{name} cannot be a recurring operation. Set its interval to 0", operation
+            )
         other = seen.setdefault((name, interval_ms), operation)
         if other is not operation:
             text = (
-                f"'{other.get('id', '')}' is also a {name} every {interval_ms} ms, so that this one is ignored; "
-                "operations of one name need different intervals (their roles do not tell them apart)"
+                f"this operation is ignored because '{other.get('id', '')}' is also a {name} with an "
+                f"interval of {interval_ms} ms. Give the operations different intervals, even if their "
+                "roles differ"
             )
             yield _report("op.clash", "error", text, operation)
         yield from _check_operation_values(operation, name)
@@ -238,7 +267,9 @@ def _check_operation_values(operation: Element, name: str) -> Iterable[Report]:
             yield _report("op.timeout", "warning", text, operation)
     on_fail = operation.get("on-fail")
     if name == "stop" and on_fail is not None and on_fail not in ("ignore", "block", "fence"):
-        text = f"on-fail={on_fail} is not possible for stop, expected ignore, block or fence; the default is used"
+        text = (
+            f"on-fail={on_fail} is not allowed for a stop operation, so the default is used. Use ignore, block or fence"
+        )
         yield _report("op.on-fail", "error", text, operation)
 
 
@@ -282,9 +313,9 @@ def _check_constraints(document: Document) -> Iterable[Report]:
             yield from _check_location_rules(constraint)
     resources_section = document.section("resources")
     for loop in (
-        start_loops(resources_section, section, document.section("tags")) if resources_section is not None else ()
+        ordering_loops(resources_section, section, document.section("tags")) if resources_section is not None else ()
     ):
-        report = _report("constraint.loop", "warning", described(loop), loop[0].cause)
+        report = _report("constraint.loop", "warning", describe_loop(loop), loop[0].cause)
         yield replace(report, resources=tuple(name for wait in loop for name in (wait.resource, wait.then[0])))
 
 
@@ -307,37 +338,45 @@ def _check_roles(constraint: Element, unpromotable: frozenset[str]) -> Iterable[
     for who, what in pairs:
         name, value = constraint.get(who), constraint.get(what, "")
         if name in unpromotable and value in ("Promoted", "Master", "Unpromoted", "Slave", "promote", "demote"):
-            text = f"{what} is {value}, but '{name}' is never promoted: it is in no promotable clone"
+            text = (
+                f"{what} is {value}, but '{name}' is not part of a promotable clone. Correct the constraint "
+                f"with 'crm configure edit {constraint.get('id')}'"
+            )
             yield _report("constraint.role", "warning", text, constraint)
 
 
 def _check_symmetry(constraint: Element) -> Iterable[Report]:
     is_serial = constraint.tag == "rsc_order" and constraint.get("kind", "").lower() == "serialize"
     if is_serial and boolean_or(constraint.get("symmetrical"), default=False):
-        text = "symmetrical=true is ignored: Serialize says nothing of stops; leave it out, or use another kind"
+        text = (
+            "symmetrical=true is ignored with kind=Serialize. Remove it or change the kind with 'crm "
+            f"configure edit {constraint.get('id')}'"
+        )
         yield _report("constraint.symmetry", "warning", text, constraint)
 
 
 def _check_itself(constraint: Element) -> Iterable[Report]:
-    """A constraint between a resource and itself, or a set that names one twice."""
+    """Report a constraint that relates a resource to itself, has only one resource, or lists one twice."""
     for one, other in (("rsc", "with-rsc"), ("first", "then")):
         name = constraint.get(one)
         same_role = constraint.get("rsc-role") == constraint.get("with-rsc-role")
         same_action = (constraint.get("first-action") or "start") == (constraint.get("then-action") or "start")
         if name is not None and name == constraint.get(other) and same_role and same_action:
-            text = f"it relates '{name}' to itself, which does nothing; name two different resources"
+            text = (
+                f"the constraint has no effect because it relates '{name}' to itself. Specify two different resources"
+            )
             yield _report("constraint.itself", "warning", text, constraint)
     names = [reference.get("id", "") for reference in constraint.iterdescendants("resource_ref")]
     if constraint.tag in ("rsc_order", "rsc_colocation") and len(names) == 1:
-        text = f"it names '{names[0]}' only, which does nothing; name two resources or more"
+        text = f"the constraint has no effect because it lists only '{names[0]}'. Specify at least two resources"
         yield _report("constraint.itself", "warning", text, constraint)
     for name in dict.fromkeys(each for each in names if constraint.tag != "rsc_order" and names.count(each) > 1):
-        yield _report("constraint.itself", "warning", f"it names '{name}' more than once", constraint)
+        yield _report("constraint.itself", "warning", f"the constraint lists '{name}' more than once", constraint)
     if constraint.tag == "rsc_order":
         for holder in constraint.iterchildren("resource_set"):
             inside = [reference.get("id", "") for reference in holder.iterchildren("resource_ref")]
             for name in dict.fromkeys(each for each in inside if inside.count(each) > 1):
-                text = f"its set '{holder.get('id', '')}' names '{name}' more than once"
+                text = f"resource set '{holder.get('id', '')}' lists '{name}' more than once"
                 yield _report("constraint.itself", "warning", text, constraint)
 
 
@@ -349,7 +388,10 @@ def _kinds_of_ids(document: Document) -> dict[str, str]:
 
 def _check_reference(constraint: Element, wanted: str | None, kinds: dict[str, str]) -> Iterable[Report]:
     if wanted is not None and wanted not in kinds:
-        text = f"there is no resource, template or tag '{wanted}'; the constraint is ignored"
+        text = (
+            f"there is no resource, template or tag '{wanted}', so the constraint is ignored. Correct it, or "
+            f"remove it with 'crm configure delete {constraint.get('id')}'"
+        )
         yield _report("constraint.reference", "error", text, constraint)
 
 
@@ -359,14 +401,14 @@ def _check_pattern(constraint: Element) -> Iterable[Report]:
         try:
             posix_pattern(pattern.removeprefix("!"))
         except PatternError as error:
-            text = f"rsc-pattern '{pattern}' is no regular expression: {error}"
+            text = f"rsc-pattern '{pattern}' is not a valid regular expression: {error}"
             yield _report("constraint.pattern", "error", text, constraint)
 
 
 def _check_node_name(constraint: Element, names: set[str]) -> Iterable[Report]:
     node = constraint.get("node")
     if node is not None and names and node not in names:
-        text = f"there is no node '{node}' (yet); nodes: {', '.join(sorted(names))}"
+        text = f"there is no node '{node}' in the cluster. Known nodes: {', '.join(sorted(names))}"
         yield _report("constraint.node", "warning", text, constraint)
 
 
@@ -375,11 +417,13 @@ def _check_location_rules(constraint: Element) -> Iterable[Report]:
         for attribute in ("start", "end"):
             value = date.get(attribute)
             if value is not None and not _is_instant(value):
-                text = f"{attribute} '{value}' is no date, expected one such as 2030-12-31 or 2030-12-31T23:00:00Z"
+                text = (
+                    f"{attribute} '{value}' is not a valid date. Use a form such as 2030-12-31 or 2030-12-31T23:00:00Z"
+                )
                 yield _report("rule.date", "error", text, date)
     for rule in constraint.iterchildren("rule"):
         if all(rule.get(name) is None for name in ("score", "score-attribute", "id-ref")):
-            yield _report("rule.score", "error", "a rule of a location needs a score or a score-attribute", rule)
+            yield _report("rule.score", "error", "a location rule requires a score or a score-attribute", rule)
 
 
 def _is_instant(text: str) -> bool:
@@ -400,7 +444,7 @@ def _check_tags(document: Document) -> Iterable[Report]:
     known = {element.get("id") for element in configuration.iterdescendants("*") if element.tag != "obj_ref"}
     for reference in section.iterdescendants("obj_ref"):
         if reference.get("id") not in known:
-            text = f"nothing has the id '{reference.get('id', '')}' that the tag names"
+            text = f"the tag refers to '{reference.get('id', '')}', which does not exist"
             yield _report("tag.reference", "warning", text, reference.getparent())
 
 
@@ -416,8 +460,14 @@ def _check_levels(document: Document) -> Iterable[Report]:
             try:
                 posix_pattern(pattern)
             except PatternError as error:
-                text = f"target-pattern '{pattern}' is no POSIX extended regular expression: {error}"
-                yield _report("level.pattern", "error", f"{text}; nodes that it may mean can't be fenced", level)
+                text = f"target-pattern '{pattern}' is not a valid POSIX extended regular expression: {error}"
+                yield _report(
+                    "level.pattern",
+                    "error",
+                    f"{text}. Nodes that the pattern might match cannot be fenced. Correct it with 'crm "
+                    "configure edit'",
+                    level,
+                )
         for name in map(str.strip, level.get("devices", "").split(",")):
             if name not in devices:
                 yield _report("level.device", "warning", f"there is no fencing device '{name}'", level)

@@ -1,7 +1,7 @@
-"""Carrying requests out: all of them or none, with Pacemaker's rules for versions, as one patch.
+"""Applies a list of requests to a CIB atomically, following Pacemaker's versioning rules, and produces one patch.
 
-The document is changed in place and a refused request is taken back from the journal, so that the cost of a small
-change does not depend on the size of the document.
+The document is changed in place, and a rejected request is rolled back from the undo journal. The cost of a small
+change therefore does not depend on the document's size.
 
 Source: Pacemaker's CIB manager (version triple, validation, origin attributes).
 """
@@ -12,32 +12,32 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from cib.access.carry_over import edit_as_seen
-from cib.access.changes import check_changes
-from cib.access.lists import Access, Subject, access_for
-from cib.access.reports import told_to
+from cib.access.acl_restricted_edits import edit_filtered_copy
+from cib.access.acls import Access, Subject, access_for
+from cib.access.validation_error_filter import filter_error
+from cib.access.write_permission_checks import check_changes
 from cib.document import Document
-from cib.editing import edits
+from cib.editing import write_operations
 from cib.editing.query import query
 from cib.errors import CibError, FeatureSetError, InvalidRequestError, OldDataError, SchemaError
-from cib.patches.from_journal import changes_of
+from cib.patches.from_undo_journal import changes_of
 from cib.patches.patch import Patch
 from cib.requests import OperationName, Request
 from cib.tree.digest import VOLATILE
 from cib.tree.elements import Attributes, AttributesChanged, Inserted, JournalEntry, attributes_of
 from cib.values.parameter_digests import WITH_REMOTE_NODES
-from cib.values.reports import Report
 from cib.values.scalars import compare_versions
+from cib.values.validation_reports import Report
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 
 __all__ = ["Applied", "OperationName", "Origin", "Request", "Validator", "apply_requests", "query", "read", "seal"]
 
 Validator = Callable[[Document], tuple[Report, ...]]
-"""Returns what is wrong with the configuration; anything of severity error refuses the change."""
+"""A function that validates the configuration. Any report with severity `error` rejects the change."""
 
 
 class Origin(msgspec.Struct, frozen=True):
-    """Who changes the configuration and when; kept as attributes of `cib`. Empty: not recorded."""
+    """The author and time of a configuration change, stored as attributes of `cib`. Empty fields are omitted."""
 
     written: str = ""
     """Local time as ctime prints it."""
@@ -47,7 +47,7 @@ class Origin(msgspec.Struct, frozen=True):
 
 
 class Applied(msgspec.Struct, frozen=True):
-    """What was done: the patch (None when nothing changed) and what each request returned."""
+    """The outcome of a write: the patch (None if nothing changed) and the result of each request."""
 
     patch: Patch | None
     results: tuple[bytes, ...]
@@ -62,22 +62,22 @@ def apply_requests(
     keep_status: bool = False,
     subject: Subject | None = None,
 ) -> Applied:
-    """Carry out all requests on the document, for good. Raises `CibError` and then changes nothing.
+    """Apply all requests to the CIB and commit them. If any request raises `CibError`, nothing is changed.
 
-    `subject`: whose access lists hold; None: nobody's. `validator` is asked when anything but the status changed.
-    `keep_status`: a whole document leaves the present status in place, whatever it has of it (what a running cluster
-    knows of its resources is not in a file that somebody read a while ago).
+    If `subject` is given, that user's ACLs are enforced. `validator` checks the result unless only the status section
+    changed. With `keep_status`, a request that replaces the whole CIB leaves the status section unchanged, because the
+    status in the request may be stale.
     """
     source = document.version
     mark = document.mark()
     results = perform(document, requests, origin=origin, validator=validator, keep_status=keep_status, subject=subject)
     patch = seal(document, mark, source)
-    document.forget_journal()
+    document.clear_journal()
     return Applied(patch, results)
 
 
 def read(document: Document, request: Request, subject: Subject) -> bytes:
-    """Return what a query finds in as much of the document as the user may read. Raises `CibError`."""
+    """Run a query on the part of the document that the user may read. Raise `CibError` on failure."""
     access = access_for(document, subject)
     return query(document if access is None else access.readable(document), request)
 
@@ -91,9 +91,9 @@ def perform(
     keep_status: bool = False,
     subject: Subject | None = None,
 ) -> tuple[bytes, ...]:
-    """Carry out the requests and leave them in the journal; on `CibError` they are taken back.
+    """Apply the requests and keep them in the undo journal. On `CibError`, roll them back.
 
-    Several clients' requests can so become one patch: `perform` for each, then `seal`.
+    To combine several clients' writes into one patch, call `perform` for each and then `seal`.
     """
     mark = document.mark()
     results: list[bytes] = []
@@ -105,18 +105,19 @@ def perform(
     except CibError as error:
         document.undo_to(mark)
         if isinstance(error, SchemaError) and subject is not None:
-            error = told_to(subject, document, requests, error)
+            error = filter_error(subject, document, requests, error)
         if len(requests) > 1:
             which = f"request {len(results) + 1} of {len(requests)} ({requests[len(results)].op})"
-            error.details = (f"{which} is refused, and so none is carried out", *error.details)
+            error.details = (f"{which} was rejected, so none of the requests was applied", *error.details)
         raise error
     return tuple(results)
 
 
 def seal(document: Document, mark: int, source: CibVersion, *, with_digest: bool = True) -> Patch | None:
-    """Return the patch of everything since `mark`, when the version was `source`; None when nothing changed.
+    """Return one patch with all changes since the undo journal position `mark`, or None if nothing changed.
 
-    A patch of the configuration names the digest of the whole document, unless that takes too long (`with_digest`).
+    `source` is the CIB version at that position. A configuration patch includes the digest of the whole document.
+    Disable `with_digest` if that would be too slow.
     """
     changes = changes_of(document, document.entries_since(mark))
     if not changes:
@@ -136,20 +137,20 @@ def _perform_one(
     keep_status: bool,
     access: Access | None,
 ) -> tuple[bytes, Access | None]:
-    """Return what the request returns, and what limits the user after it."""
+    """Apply one request. Return its result and the ACL permissions that the user has after the change."""
     if request.op == "query":
         return query(document if access is None else access.readable(document), request), access
     limited = access is not None and not access.sees_all(document)
     if access is not None and limited and access.writes_nothing:
-        # Before anything is looked up: what is not there for this user need not be said in another way.
+        # Reject before any lookup, so that the error does not depend on whether the target is visible.
         raise access.refusal("change anything in the CIB")
     mark = document.mark()
     before = document.version
     whole, told = False, b""
     if access is not None and limited:
-        refuse_errors(edit_as_seen(access, document, request, lambda seen: _edit(seen, request, keep_status)))
+        refuse_errors(edit_filtered_copy(access, document, request, lambda seen: _edit(seen, request, keep_status)))
     elif request.op == "upgrade":
-        told = edits.upgrade(document)
+        told = write_operations.upgrade(document)
     else:
         whole = _edit(document, request, keep_status)
     entries = document.entries_since(mark)
@@ -160,10 +161,12 @@ def _perform_one(
     _check_feature_set(document)
     after = document.version
     if after.configuration < before.configuration:
-        raise OldDataError(f"the change would set the version back from {before} to {after}")
+        raise OldDataError(f"the change would lower the CIB version from {before} to {after}")
     touched = {_section_of(document, entry) for entry in entries}
-    configuration = "configuration" in touched or ("cib" in touched and _changes_kept_attributes(document, entries))
-    _count_up(document, configuration=configuration)
+    configuration = "configuration" in touched or (
+        "cib" in touched and _changes_persistent_attributes(document, entries)
+    )
+    _increment_version(document, configuration=configuration)
     if configuration and origin is not None and origin.written:
         _record_origin(document, origin)
     if validator is not None and touched - {"status"}:
@@ -172,22 +175,25 @@ def _perform_one(
 
 
 def _edit(document: Document, request: Request, keep_status: bool) -> bool:
-    """Carry out the operation; returns whether it counts as a change whatever it did."""
+    """Apply a write request to the document.
+
+    Return True if the request counts as a change even when the content stays the same.
+    """
     match request.op:
         case "modify":
-            edits.modify(document, request)
+            write_operations.modify(document, request)
         case "create":
-            edits.create(document, request)
+            write_operations.create(document, request)
         case "delete":
-            edits.delete(document, request)
+            write_operations.delete(document, request)
         case "replace":
-            return edits.replace(document, request, keep_status=keep_status)
+            return write_operations.replace(document, request, keep_status=keep_status)
         case "erase":
-            edits.erase(document)
+            write_operations.erase(document)
         case "bump":
-            edits.bump(document)
+            write_operations.bump(document)
         case "patch":
-            edits.patch(document, request)
+            write_operations.patch(document, request)
         case _:
             raise InvalidRequestError(f"unknown operation '{request.op}'")
     return False
@@ -196,11 +202,13 @@ def _edit(document: Document, request: Request, keep_status: bool) -> bool:
 def _check_feature_set(document: Document) -> None:
     wanted = document.root.get("crm_feature_set", "")
     if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
-        raise FeatureSetError(f"the document needs feature set {wanted}, this software has {WITH_REMOTE_NODES}")
+        raise FeatureSetError(
+            f"the document requires feature set {wanted}, but this version supports only {WITH_REMOTE_NODES}"
+        )
 
 
 def _section_of(document: Document, entry: JournalEntry) -> str:
-    """Return `configuration`, `status`, or `cib` for a change of the root's attributes or its other children."""
+    """Return the top-level section that a journal entry affects, or `cib` for the root's own attributes."""
     if isinstance(entry, AttributesChanged):
         node = entry.element
     elif isinstance(entry, Inserted):
@@ -214,23 +222,23 @@ def _section_of(document: Document, entry: JournalEntry) -> str:
     return "cib" if below is document.root else str(below.tag)
 
 
-def _changes_kept_attributes(document: Document, entries: Sequence[JournalEntry]) -> bool:
-    """Say whether attributes of `cib` that belong to the configuration (validate-with, remote-tls-port, …) are others.
+def _changes_persistent_attributes(document: Document, entries: Sequence[JournalEntry]) -> bool:
+    """Return whether a setting on the `cib` element, such as `validate-with` or `remote-tls-port`, has changed.
 
-    Pacemaker counts them as status, whose changes are on no disk: one that was acknowledged could be gone after a
-    restart. The version numbers count for themselves.
+    Such a change must be written to disk. Pacemaker treats it as a status update instead, and can lose it on a restart.
+    Changes to the version attributes do not count here.
     """
     root = document.root
     of_root = (entry.before for entry in entries if isinstance(entry, AttributesChanged) and entry.element is root)
     before = next(of_root, None)
-    return before is not None and _kept(before) != _kept(attributes_of(root))
+    return before is not None and _persistent(before) != _persistent(attributes_of(root))
 
 
-def _kept(attributes: Attributes) -> dict[str, str]:
+def _persistent(attributes: Attributes) -> dict[str, str]:
     return {name: value for name, value in attributes if name not in VOLATILE and name not in VERSION_ATTRIBUTES}
 
 
-def _count_up(document: Document, *, configuration: bool) -> None:
+def _increment_version(document: Document, *, configuration: bool) -> None:
     version = document.version
     if configuration:
         numbers: dict[str, str | None] = {"epoch": str(version.epoch + 1), "num_updates": "0"}
@@ -250,7 +258,7 @@ def _record_origin(document: Document, origin: Origin) -> None:
 
 
 def _in_xml(name: str) -> str | None:
-    """Return a name that another node sent as an attribute can hold it; lxml refuses control characters."""
+    """Replace unprintable characters in a name from another node, because lxml rejects control characters."""
     return "".join(each if each.isprintable() else "_" for each in name) or None
 
 
@@ -259,7 +267,7 @@ def _validate(document: Document, validator: Validator) -> None:
 
 
 def refuse_errors(found: Sequence[Report]) -> None:
-    """Raise `SchemaError` when any of the reports is an error."""
+    """Raise `SchemaError` if the validation results contain an error rather than only warnings."""
     reports = tuple(report for report in found if report.severity == "error")
     if reports:
         raise SchemaError("the change would make the configuration invalid", reports)

@@ -1,15 +1,16 @@
-"""The core of replication: one node's copy of the CIB.
+"""The sans-I/O core of CIB replication, which maintains one node's copy.
 
-The rules (docs/design/cib.md has the protocol, and why an acknowledged change survives):
+docs/design/cib.md describes the protocol and its safety argument. The rules are:
 
-- The DC alone puts writes into an order. Every other replica forwards its clients' writes to it, again to each new DC
-  until it is answered, and follows its patches.
-- A member takes a patch only from the DC and the term that its controller named, and only once the digest of its whole
-  document has matched that DC's.
-- A change of the configuration is answered when enough nodes have it on disk under the DC's term; status at once.
-- A client is told "refused" only where no earlier DC can have carried its write out.
-- Every replica knows which writes its document contains, so none is carried out twice.
-- A document that loses against another is kept aside, never dropped.
+- Only the DC orders writes. Other replicas forward their clients' writes to it and apply its patches. An unanswered
+  write is sent again to each new DC.
+- A member accepts patches only from the DC and term that its controller named, and only after the digest of its whole
+  document has matched the DC's.
+- A configuration change is acknowledged when enough nodes have stored it under the DC's term. A status update is
+  acknowledged immediately.
+- A write is reported as rejected only if no earlier DC can have applied it.
+- Every replica records which writes its document contains, so that none is applied twice.
+- A diverged document is saved as a conflicting copy, never discarded.
 """
 
 from __future__ import annotations
@@ -34,15 +35,17 @@ from cib.replica_messages import (
     Snapshot,
     Update,
 )
-from cib.replication.apart import (
+from cib.replication.background_validation import (
     DocumentRead,
     Examined,
     PatchCopy,
     ReadDocument,
     TriedOut,
-    is_about_configuration,
+    changes_only_configuration,
     read_document,
 )
+from cib.replication.configuration_cache import ConfigurationParts
+from cib.replication.disk_write_scheduler import RETRY_TIMER, Persister
 from cib.replication.dry_run import WriteConditions
 from cib.replication.events import (
     TIMER_PREFIX,
@@ -62,16 +65,14 @@ from cib.replication.events import (
     StoreEvent,
     WriteDone,
 )
-from cib.replication.history import HistoryPoint, Stamp
-from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.open_writes import OpenWrites, Waiting
-from cib.replication.parts import ConfigurationParts
-from cib.replication.persister import RETRY_TIMER, Persister
-from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
+from cib.replication.pending_writes import PendingWrite, PendingWrites
+from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.replication.version_history import HistoryPoint, Stamp
+from cib.replication.write_sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
 from ipc import exit_codes
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 __all__ = ["Effect", "Event", "Replica", "ReplicaSettings", "StoreEffect", "StoreEvent"]
 
@@ -79,18 +80,21 @@ NEED_TIMER = f"{TIMER_PREFIX}need"
 RESEND_TIMER = f"{TIMER_PREFIX}resend"
 DEADLINE_TIMER = f"{TIMER_PREFIX}deadline"
 EARLY_MAX = 64
-"""Messages of a DC that we do not know yet which are kept until we do; after more the document is asked for."""
+"""The number of messages buffered from a DC that the controller has not named yet.
 
-LATER_MAX = 1024
-"""Messages of the DC that may wait while its document is read; after more the document is asked for again."""
+On overflow, a snapshot is requested.
+"""
 
-_NOT_KNOWN = "whether the change is or will be in force is not known"
+DEFERRED_MAX = 1024
+"""The number of DC messages buffered while a snapshot is parsed. On overflow, a new snapshot is requested."""
+
+_NOT_KNOWN = "it is not known whether the change was or will be applied. Check the CIB before you retry"
 
 _FromDc = Announce | Update | Snapshot
 
 
-class _Reading(msgspec.Struct, frozen=True):
-    """Another node's document that is read apart, or a large patch that is applied so, and what the DC said since."""
+class _BackgroundLoad(msgspec.Struct, frozen=True):
+    """A snapshot or large patch that is being processed in the background, and the DC messages deferred meanwhile."""
 
     token: int
     bringer: Snapshot | Adopt | Update
@@ -98,8 +102,12 @@ class _Reading(msgspec.Struct, frozen=True):
 
 
 class Replica:
-    """One node's copy. Invariants: the document changes only by the DC's word or by `Adopt`; in one term its version
-    only grows; nothing is announced as kept before the disk has it."""
+    """One node's copy of the CIB, and that node's side of the replication protocol.
+
+    The copy changes only through the DC's updates, or when an `Adopt` event replaces it with another node's CIB. The
+    CIB version never decreases while the DC stays the same. The replica reports a version as stored only after writing
+    it to disk.
+    """
 
     def __init__(
         self,
@@ -110,55 +118,64 @@ class Replica:
         *,
         kept: bool = True,
     ) -> None:
-        """`kept`: the document came from this node's disk, and `point` stands beside it."""
+        """Create this node's CIB replica from `document` and its version history, `point`.
+
+        Set `kept` if both are already on this node's disk.
+        """
         self._settings = settings
         parts = ConfigurationParts(document)
-        # A large configuration is looked at here, rather than in the first event that needs it.
+        # Fill the caches now, so that a large configuration does not delay the first event.
         parts.digest()
         parts.is_valid()
-        self._holding = Holding(parts, point, validator)
+        self._holding = ReplicaState(parts, point, validator)
         self._persister = Persister(point if kept else None, settings)
-        self._outbox = OpenWrites(settings.node, settings.incarnation, settings.deadline_ms)
+        self._outbox = PendingWrites(settings.node, settings.incarnation, settings.deadline_ms)
         self._role = RoleChanged("none")
         self._sequencer: Sequencer | None = None
         self._in_step = False
         self._has_passed_on = False
-        """Whether the DC of this term may have got writes from here."""
+        """Whether this replica may have sent writes to the DC of the current term."""
         self._early: list[tuple[str, _FromDc]] = []
-        self._reading: _Reading | None = None
+        self._reading: _BackgroundLoad | None = None
 
     @property
     def document(self) -> Document:
-        """The document now; to be read only."""
+        """The current document. Callers must not modify it."""
         return self._holding.document
 
     @property
     def point(self) -> HistoryPoint:
-        """Where the history stands, for the choice when nodes meet."""
+        """The replica's version history, which the DC compares to choose the newest CIB when nodes join."""
         return self._holding.point
 
     @property
     def settled(self) -> tuple[Settled, ...]:
-        """The writes that the document contains, for whoever adopts it."""
+        """The records of the client writes that were already applied to this CIB.
+
+        A node that takes over this CIB needs them to avoid applying a resent write twice.
+        """
         return self._holding.ledger.content()
 
     @property
     def disk_failure(self) -> str:
-        """Why the disk refused the last write; empty: it did not."""
+        """The error of the last disk write, or an empty string if it succeeded."""
         return self._persister.failure
 
     @property
     def in_step(self) -> bool:
-        """Whether the document is the DC's."""
+        """Whether the document is synchronised with the DC's."""
         return self._in_step
 
     def write_conditions(self, assumed: RoleChanged) -> WriteConditions:
-        """Return a snapshot for a dry run. `assumed` stands in for the DC's role if another node is the DC."""
+        """Return a copy of the CIB and the replica state, against which a dry run can test writes.
+
+        If this node is not the DC, `assumed` supplies the DC's quorum and membership information.
+        """
         role = self._role if self._role.role == "dc" else assumed
         return WriteConditions(self.document.to_compact_bytes(), self.point, role, self._settings, self.disk_failure)
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take an event; the effects are to be performed in their order."""
+        """Process an event and return the resulting effects (I/O requests), which the caller must perform in order."""
         match event:
             case MessageFrom():
                 effects = self._message(event.sender, event.message, now)
@@ -189,7 +206,10 @@ class Replica:
         return self._routed(effects, now)
 
     def _routed(self, effects: list[Effect], now: Milliseconds) -> list[Effect]:
-        """Deliver what is sent to ourselves here, so that a DC's own writes go the same way as others'."""
+        """Handle the outgoing messages in `effects` that this node has addressed to itself, without using the network.
+
+        The DC can thus process its own CIB writes in the same way as those of other nodes.
+        """
         routed: list[Effect] = []
         for effect in effects:
             if isinstance(effect, SendTo) and effect.members == (self._settings.node,):
@@ -198,7 +218,7 @@ class Replica:
                 routed.append(effect)
         return routed
 
-    # who is DC
+    # Role changes
 
     def _role_changed(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         same_term = (role.role, role.dc, role.view, role.round) == (
@@ -210,13 +230,13 @@ class Replica:
         if same_term and role.role != "none":
             self._role = role
             return self._sequencer.role_changed(role, now) if self._sequencer is not None else []
-        effects = self._end_following(now)
+        effects = self._finish_background_patches(now)
         self._role = role
         return [*effects, *self._new_term(role, now)]
 
     def _new_term(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         if self._has_passed_on:
-            self._outbox.doubt_all()
+            self._outbox.mark_outcomes_unknown()
         self._sequencer = None
         self._in_step = self._has_passed_on = False
         if role.role == "dc":
@@ -228,22 +248,26 @@ class Replica:
 
     def _become_sequencer(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         self._in_step = self._has_passed_on = True
-        self._outbox.go_past(self._holding.last_write_of(self._settings.node))
+        self._outbox.advance_incarnation(self._holding.last_write_of(self._settings.node))
         self._sequencer = Sequencer(self._settings, self._holding, self._persister, role)
         effects = self._sequencer.start(now)
         effects.append(InStep(role.view, role.round, self._holding.version))
         for forward in self._outbox.outstanding():
-            effects += self._sequencer.offer(forward, now)
+            effects += self._sequencer.submit(forward, now)
         return effects
 
     def _follow(self, now: Milliseconds) -> list[Effect]:
-        """Begin to follow a DC; what it said before we knew that it is one is heard now."""
+        """Start replicating the CIB from a new DC.
+
+        Messages from the new DC can arrive before this node learns of its election, so also process those early
+        messages now.
+        """
         early, self._early = self._early, []
         effects: list[Effect] = [SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
         for sender, message in early:
             effects += self._message(sender, message, now)
         if len(early) >= EARLY_MAX and not self._in_step:
-            effects += self._need()
+            effects += self._request_snapshot()
         return effects
 
     @property
@@ -257,19 +281,19 @@ class Replica:
             case Announce() | Update() | Snapshot():
                 return self._from_dc(sender, message, now)
             case Decided():
-                # It comes after the patch that holds the write: whoever is answered finds it here. Where that patch
-                # was not taken, the write is sent again once this replica is in step.
+                # Decided follows the patch that contains the write, so a client can read its own write. If this replica
+                # missed that patch, it sends the write again after synchronising.
                 if not self._in_step or sender != self._role.dc:
                     return []
-                return self._hear_later(message, now) if self._is_following else self._decided(message)
+                return self._defer(message, now) if self._is_patching_in_background else self._decided(message)
             case Forward():
-                return self._sequencer.offer(message, now) if self._sequencer is not None else []
+                return self._sequencer.submit(message, now) if self._sequencer is not None else []
             case Need():
-                return self._sequencer.need(sender, message) if self._sequencer is not None else []
+                return self._sequencer.send_snapshot(sender, message) if self._sequencer is not None else []
             case Kept():
-                return self._sequencer.kept(sender, message, now) if self._sequencer is not None else []
+                return self._sequencer.on_stored(sender, message, now) if self._sequencer is not None else []
             case NotKept():
-                return self._sequencer.not_kept(sender, message, now) if self._sequencer is not None else []
+                return self._sequencer.on_store_failed(sender, message, now) if self._sequencer is not None else []
             case _:
                 assert_never(message)
 
@@ -283,14 +307,14 @@ class Replica:
         if sender != self._role.dc:
             return [_stale(sender, message)]
         if self._reading is not None and not isinstance(message, Snapshot):
-            return self._hear_later(message, now)
+            return self._defer(message, now)
         match message:
             case Announce():
                 return self._announced(message, now)
             case Update():
                 return self._updated(message, now)
             case Snapshot():
-                return self._taken(message, now)
+                return self._on_snapshot(message, now)
             case _:
                 assert_never(message)
 
@@ -298,18 +322,21 @@ class Replica:
         same = message.point.version == self._holding.version and message.digest == self.document.digest()
         if not same or message.point.digest != self._holding.point.digest:
             self._in_step = False
-            return [*self._need(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
-        return self._now_in_step(message.point, now)
+            return [*self._request_snapshot(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+        return self._become_synchronised(message.point, now)
 
-    def _now_in_step(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
-        """We have what the DC has: tell it what is on our disk, and send what waits."""
+    def _become_synchronised(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
+        """Mark this node's CIB as synchronised with the DC's.
+
+        Report to the DC which version is on this node's disk, and forward the waiting client writes to the DC.
+        """
         self._holding.point = point
         self._in_step = self._has_passed_on = True
-        self._outbox.go_past(self._holding.last_write_of(self._settings.node))
+        self._outbox.advance_incarnation(self._holding.last_write_of(self._settings.node))
         effects: list[Effect] = [InStep(self._role.view, self._role.round, self._holding.version)]
         kept = self._persister.kept
         if kept is None or (kept.stamp, kept.confirmed, kept.digest) != (point.stamp, point.confirmed, point.digest):
-            effects += self._persister.keep(self._holding.parts, point, None)
+            effects += self._persister.persist(self._holding.parts, point, None)
         else:
             effects += self._disk_changed(now)
         return effects + [SendTo((self._role.dc,), forward) for forward in self._outbox.outstanding()]
@@ -318,81 +345,94 @@ class Replica:
         if not self._in_step:
             return []
         patch, holding = message.patch, self._holding
-        if patch.size >= self._settings.try_from and is_about_configuration(patch) and self.document.is_regular:
-            self._reading = _Reading(holding.next_token(), message, [])
+        if patch.size >= self._settings.try_from and changes_only_configuration(patch) and self.document.is_regular:
+            self._reading = _BackgroundLoad(holding.next_token(), message, [])
             return [PatchCopy(self._reading.token, holding.parts.text(), holding.version.num_updates, patch)]
         return self._follow_update(message, None, now)
 
     def _follow_update(self, message: Update, applied: ConfigurationParts | None, now: Milliseconds) -> list[Effect]:
-        """Apply a patch, or take what it made of a copy."""
+        """Update this node's CIB with a patch from the DC.
+
+        If the patch was already applied to a copy of the CIB in the background, `applied` is that copy, and it is used
+        instead of patching again.
+        """
         try:
-            self._holding.follow(message, self._role.members, applied)
+            self._holding.apply_update(message, self._role.members, applied)
         except (PatchError, OldDataError) as error:
-            return self._out_of_step(error, now)
+            return self._handle_mismatch(error, now)
         effects: list[Effect] = []
         if message.configuration_digest:
-            effects += self._persister.keep(self._holding.parts, self.point, message.patch)
+            effects += self._persister.persist(self._holding.parts, self.point, message.patch)
         return [*effects, Changed(message.patch, self._holding.version)]
 
-    def _out_of_step(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
-        """The same source version and yet the patch does not fit: the documents differ, which must never be."""
-        self._in_step = False
-        effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not fit it: {error.text}"))
-        return [*effects, *self._need(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+    def _handle_mismatch(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
+        """Recover when a patch from the DC does not apply. Save the local CIB for the administrator to review, and
+        request the full CIB from the DC.
 
-    def _need(self) -> list[Effect]:
+        This should never happen, because CIBs with the same version must be identical.
+        """
+        self._in_step = False
+        effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not apply: {error.text}"))
+        return [*effects, *self._request_snapshot(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+
+    def _request_snapshot(self) -> list[Effect]:
         return [SendTo((self._role.dc,), Need(self._stamp, self._holding.version))]
 
-    def _taken(self, message: Snapshot, now: Milliseconds) -> list[Effect]:
+    def _on_snapshot(self, message: Snapshot, now: Milliseconds) -> list[Effect]:
         return [] if self._in_step else self._read(message, now)
 
     def _adopt(self, event: Adopt, now: Milliseconds) -> list[Effect]:
-        assert self._sequencer is None, "the winner is chosen before anybody sequences writes"
+        assert self._sequencer is None, "a new DC must adopt the newest CIB before it starts to process CIB writes"
         return self._read(event, now)
 
-    # another node's document
+    # Documents from other nodes
 
     def _read(self, bringer: Snapshot | Adopt, now: Milliseconds) -> list[Effect]:
-        """Read a document here, or have it read apart; a newer one takes the place of one that is still being read."""
+        """Parse a CIB received from another node, in the background if it is large.
+
+        Any earlier CIB that is still being parsed is discarded.
+        """
         self._reading = None
         data = bringer.document
         if len(data) >= self._settings.apart_from:
-            self._reading = _Reading(self._holding.next_token(), bringer, [])
+            self._reading = _BackgroundLoad(self._holding.next_token(), bringer, [])
             return [ReadDocument(self._reading.token, data)]
         try:
-            return self._take(bringer, read_document(data), now)
+            return self._install_document(bringer, read_document(data), now)
         except ParseError as error:
             return self._unreadable(bringer, error.text, now)
 
     @property
-    def _is_following(self) -> bool:
-        """Whether a patch of the DC's is applied apart."""
+    def _is_patching_in_background(self) -> bool:
+        """Whether a patch from the DC is being applied in the background."""
         return self._reading is not None and isinstance(self._reading.bringer, Update)
 
-    def _hear_later(self, message: Announce | Update | Decided, now: Milliseconds) -> list[Effect]:
-        """What the DC says after its document is heard when that has been read."""
+    def _defer(self, message: Announce | Update | Decided, now: Milliseconds) -> list[Effect]:
+        """Defer a message from the DC until the background work has finished."""
         assert self._reading is not None
-        if len(self._reading.later) < LATER_MAX:
+        if len(self._reading.later) < DEFERRED_MAX:
             self._reading.later.append(message)
             return []
-        if self._is_following:
-            return [*self._end_following(now), *self._message(self._role.dc, message, now)]
+        if self._is_patching_in_background:
+            return [*self._finish_background_patches(now), *self._message(self._role.dc, message, now)]
         self._reading = None
-        return self._need()
+        return self._request_snapshot()
 
-    def _end_following(self, now: Milliseconds) -> list[Effect]:
-        """Wait for nothing any more that is done apart. A patch of the DC's must not be lost, nor what came after it:
-        that is carried out here, whatever it takes."""
+    def _finish_background_patches(self, now: Milliseconds) -> list[Effect]:
+        """Stop waiting for background work, and apply any pending patch and deferred messages synchronously.
+
+        This can be slow, but updates from the DC must not be lost.
+        """
         effects: list[Effect] = []
         while (reading := self._reading) is not None:
             self._reading = None
             if isinstance(reading.bringer, Update):
                 effects += self._follow_update(reading.bringer, None, now)
-                effects += self._hear(reading.later, now)
+                effects += self._process_deferred(reading.later, now)
         return effects
 
-    def _hear(self, messages: list[Announce | Update | Decided], now: Milliseconds) -> list[Effect]:
-        """Hear what the DC said meanwhile."""
+    def _process_deferred(self, messages: list[Announce | Update | Decided], now: Milliseconds) -> list[Effect]:
+        """Process the DC's messages that were deferred during background work."""
         return [effect for message in messages for effect in self._message(self._role.dc, message, now)]
 
     def _document_read(self, result: DocumentRead, now: Milliseconds) -> list[Effect]:
@@ -401,34 +441,38 @@ class Replica:
             return []
         self._reading = None
         if isinstance(reading.bringer, Update):
-            # Where nothing came of it the reason is told by trying here.
+            # If the background attempt failed, applying the patch here reports the reason.
             effects = self._follow_update(reading.bringer, result.parts, now)
         elif result.parts is None:
             return self._unreadable(reading.bringer, result.problem, now)
         else:
-            effects = self._take(reading.bringer, result.parts, now)
-        return effects + self._hear(reading.later, now)
+            effects = self._install_document(reading.bringer, result.parts, now)
+        return effects + self._process_deferred(reading.later, now)
 
-    def _take(self, bringer: Snapshot | Adopt, parts: ConfigurationParts, now: Milliseconds) -> list[Effect]:
+    def _install_document(
+        self, bringer: Snapshot | Adopt, parts: ConfigurationParts, now: Milliseconds
+    ) -> list[Effect]:
         if isinstance(bringer, Snapshot):
-            taken = self._holding.take(parts, bringer.point, bringer.settled)
-            return [*taken, *self._now_in_step(self._holding.point, now)]
-        taken = self._holding.take(parts, bringer.point, bringer.settled, count_past=True)
+            taken = self._holding.replace_document(parts, bringer.point, bringer.settled)
+            return [*taken, *self._become_synchronised(self._holding.point, now)]
+        taken = self._holding.replace_document(parts, bringer.point, bringer.settled, count_past=True)
         self._in_step = False
-        return [*taken, *self._persister.keep(self._holding.parts, self.point, None), AdoptionEnded(ok=True)]
+        return [*taken, *self._persister.persist(self._holding.parts, self.point, None), AdoptionEnded(ok=True)]
 
     def _unreadable(self, bringer: Snapshot | Adopt, problem: str, now: Milliseconds) -> list[Effect]:
         if isinstance(bringer, Snapshot):
-            note = Note("error", "cib.snapshot.unreadable", f"the DC's document cannot be read: {problem}")
+            note = Note("error", "cib.snapshot.unreadable", f"cannot parse the CIB received from the DC: {problem}")
             return [note, SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
-        note = Note("error", "cib.adopt.unreadable", f"the chosen document cannot be read: {problem}")
+        note = Note(
+            "error", "cib.adopt.unreadable", f"cannot parse the newest CIB, received from another node: {problem}"
+        )
         return [note, AdoptionEnded(ok=False)]
 
     # clients
 
     def _client_write(self, write: ClientWrite, now: Milliseconds) -> list[Effect]:
         if self._outbox.is_full:
-            text = "too many writes of this node are waiting, try again later"
+            text = "too many CIB writes are pending on this node, try again later"
             return [WriteDone(write.id, Outcome(self._holding.version, 1, text))]
         first = self._outbox.next_deadline() is None
         forward = self._outbox.add(write, now)
@@ -439,7 +483,7 @@ class Replica:
                 SetTimer(RESEND_TIMER, Milliseconds(now + self._settings.resend_ms)),
             ]
         if self._sequencer is not None:
-            return [*effects, *self._sequencer.offer(forward, now)]
+            return [*effects, *self._sequencer.submit(forward, now)]
         if self._in_step:
             effects.append(SendTo((self._role.dc,), forward))
         return effects
@@ -450,12 +494,14 @@ class Replica:
             return []
         outcome = message.outcome
         if outcome.rc and waiting.in_doubt and not waiting.forward.at_once:
-            # That DC's document may still win, with the write in it.
-            text = f"an earlier DC did not answer, and this one says: {outcome.text}; {_NOT_KNOWN}"
+            # The earlier DC may have applied the write, and its document may still be chosen.
+            text = (
+                f"an earlier DC did not answer this CIB write, and the current DC reports: {outcome.text}; {_NOT_KNOWN}"
+            )
             outcome = msgspec.structs.replace(outcome, rc=exit_codes.TIMEOUT, text=text)
         return [WriteDone(waiting.client_id, outcome)]
 
-    # disk and time
+    # Disk events and timers
 
     def _disk_changed(self, now: Milliseconds) -> list[Effect]:
         if self._sequencer is not None:
@@ -476,13 +522,13 @@ class Replica:
         if name == GATHER_TIMER:
             return self._sequencer.gathered(now) if self._sequencer is not None else []
         if name == GROUP_TIMER:
-            return self._sequencer.group_over(now) if self._sequencer is not None else []
+            return self._sequencer.end_grouping(now) if self._sequencer is not None else []
         if name == RETRY_TIMER:
             return list(self._persister.retry(self._holding.parts, self.point))
         if name == NEED_TIMER:
             if self._in_step or self._role.role != "member":
                 return []
-            needed = self._need() if self._reading is None else []
+            needed = self._request_snapshot() if self._reading is None else []
             return [*needed, SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
         if name == RESEND_TIMER:
             return self._resend(now)
@@ -504,9 +550,9 @@ class Replica:
         deadline = self._outbox.next_deadline()
         return effects if deadline is None else [*effects, SetTimer(DEADLINE_TIMER, deadline)]
 
-    def _unanswered(self, waiting: Waiting) -> WriteDone:
+    def _unanswered(self, waiting: PendingWrite) -> WriteDone:
         seconds = self._settings.deadline_ms // 1000
-        why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "there is no DC"
+        why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "no DC was elected"
         text = f"{why} within {seconds} s; {_NOT_KNOWN}"
         return WriteDone(waiting.client_id, Outcome(self._holding.version, exit_codes.TIMEOUT, text))
 
@@ -515,6 +561,6 @@ def _stale(sender: str, message: _FromDc) -> Note:
     return Note(
         "info",
         "cib.stale",
-        f"a {type(message).__name__} of {sender} is from an earlier term and is ignored",
+        f"ignoring a CIB {type(message).__name__} message from {sender}, which predates the last DC election",
         {"sender": sender, "view": message.stamp.view, "round": message.stamp.round},
     )

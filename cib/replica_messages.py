@@ -1,35 +1,41 @@
-"""What the replicas of a view tell each other; each message is delivered in its sender's order within one view."""
+"""Messages between CIB replicas. Within one view, each sender's messages are delivered in order."""
 
 from __future__ import annotations
 
 import msgspec
 
 from cib.patches.patch import Patch
-from cib.replication.history import HistoryPoint, Stamp, WriteId
+from cib.replication.version_history import HistoryPoint, Stamp, WriteId
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """How a write ended. `rc` 0: it is in force, and a configuration change is kept on `kept_on` of `members`."""
+    """The result of a CIB write, where `rc` 0 means success.
+
+    For a configuration change, `kept_on` is the number of nodes that stored it on disk, out of `members` nodes.
+    """
 
     version: CibVersion
     rc: int = 0
     text: str = ""
     details: tuple[str, ...] = ()
     kept_on: int = 0
-    """Nodes that have it on disk; 0 for status, which is not kept."""
+    """The number of nodes that stored the change. 0 for status updates, which are not written to disk."""
     members: int = 0
-    """Nodes of the view."""
+    """The number of nodes in the view."""
     results: tuple[bytes, ...] = ()
 
 
 class Forward(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: carry this out once. Sent again, with the same id, to each new DC until Decided answers."""
+    """A message in which a member asks the DC to apply a CIB write exactly once.
+
+    The member resends it to each new DC until it receives the result in a `Decided` message.
+    """
 
     id: WriteId
     floor: int
-    """All writes of this replica below this number are settled; the DC may forget them."""
+    """All of the sender's writes below this number have finished, so the DC may discard their records."""
     requests: tuple[Request, ...]
     user: str = ""
     client: str = ""
@@ -40,57 +46,65 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
 
 
 class Decided(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: how its write ended; comes after the patch that holds it."""
+    """DC to member: the result of a forwarded write. It is sent after the patch that contains the write."""
 
     id: WriteId
     outcome: Outcome
 
 
 class Settled(msgspec.Struct, frozen=True):
-    """A write that a patch contains, so that every later DC knows that it was carried out."""
+    """A record that a client's CIB write was applied.
+
+    The record is replicated to all nodes with the patch, so that a later DC does not apply the same write again.
+    """
 
     id: WriteId
     floor: int
     version: CibVersion
     configuration: bool
-    """Whether it may be acknowledged only when `version` is kept."""
+    """Whether `version` must be on enough disks before the write is acknowledged."""
     results: tuple[bytes, ...] = ()
 
 
 class Announce(msgspec.Struct, frozen=True, tag=True):
-    """DC to members, when it begins its term: this is the document that all of us have from now on.
+    """A message in which a new DC sends the digest and version history of its CIB to the members.
 
-    A member that has another one asks for it with Need.
+    A member whose CIB differs replies with a `Need` message to request a full copy.
     """
 
     stamp: Stamp
     digest: str
-    """Of the whole document, status included."""
+    """The digest of the whole document, including the status."""
     point: HistoryPoint
 
 
 class Update(msgspec.Struct, frozen=True, tag=True):
-    """DC to members: the next patch, and the writes that it carries out."""
+    """A message from the DC to the members with the next CIB patch.
+
+    It also identifies the client writes that produced the patch.
+    """
 
     stamp: Stamp
     patch: Patch
-    """In a large document without the digest of the whole: `configuration_digest` is what the result is checked by."""
+    """The patch may lack a whole-document digest. The result is verified with `configuration_digest`."""
     settled: tuple[Settled, ...]
     configuration_digest: str = ""
     """Digest of the new configuration version; empty when only status changed."""
     forced: bool = False
-    """The DC had no right to write configuration when it made the version."""
+    """Whether the version was forced in a partition that was not allowed to change the configuration."""
 
 
 class Need(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: I cannot follow from what I have; send the whole document."""
+    """Member to DC: the member is out of sync and requests a `Snapshot`."""
 
     stamp: Stamp
     version: CibVersion
 
 
 class Snapshot(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: the whole document, its history, and the writes that are known to be carried out."""
+    """A message from the DC to a member with the full CIB, its version history, and the records of the client writes
+    that were already applied.
+    """
 
     stamp: Stamp
     document: bytes
@@ -99,16 +113,16 @@ class Snapshot(msgspec.Struct, frozen=True, tag=True):
 
 
 class Kept(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: I have this configuration version, under this stamp, on disk."""
+    """Member to DC: the member has written this configuration version to disk during this DC's term."""
 
     stamp: Stamp
     version: ConfigurationVersion
     confirmed: ConfigurationVersion
-    """Up to here it is confirmed under the stamp (see `HistoryPoint`)."""
+    """The newest version confirmed under the stamp (see `HistoryPoint`)."""
 
 
 class NotKept(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: my disk refuses."""
+    """Member to DC: the member failed to write this configuration version to disk."""
 
     stamp: Stamp
     version: ConfigurationVersion

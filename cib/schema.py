@@ -1,6 +1,6 @@
-"""Whether a document conforms to the version of the grammar that it claims.
+"""Validates a CIB against the schema version named in its `validate-with` attribute.
 
-The grammars are the RELAX NG files of the `schemas` package.
+The schemas are the RELAX NG files in the `schemas` package.
 """
 
 from __future__ import annotations
@@ -11,42 +11,45 @@ from functools import cache
 
 import schemas
 from cib.document import Document
-from cib.grammar.explain import explain
-from cib.grammar.integrity import integrity
-from cib.grammar.relax_ng import cib_grammar
-from cib.tree.schema_versions import NONE, is_former, schema_names
+from cib.tree.schema_versions import NONE, is_legacy_schema, schema_names
 from cib.tree.xml import Element, RelaxNg, shell_of
-from cib.values.reports import Report
+from cib.validation.error_messages import explain
+from cib.validation.id_integrity import integrity
+from cib.validation.relax_ng import cib_grammar
+from cib.values.validation_reports import Report
 
 RULES_DEEP = 8
-"""Rules inside rules that libxml2 is given. A mistake in the innermost makes it try both ways in each of them again:
-its time doubles with each, and thirty of them would keep it busy for hours. Our own matching tries each once."""
+"""The deepest rule nesting that is validated by libxml2.
+
+If the innermost rule is invalid, libxml2 backtracks and its time doubles with each level, so thirty levels would take
+hours. Our own validator visits each rule once.
+"""
 
 
 Grammars = Callable[[str], RelaxNg]
-"""Gives the compiled grammar of a version."""
+"""A function that returns the compiled schema for a version."""
 
 _WITHDRAWN = {"pacemaker-1.1": "pacemaker-1.2", "pacemaker-0.7": "pacemaker-1.0", "pacemaker-next": "pacemaker-3.10"}
-"""Names of drafts, with the version that came of each."""
+"""Maps withdrawn draft schemas to their released successors."""
 
 
 def validate(document: Document, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """Return what does not conform to the grammar that the document claims; empty when it is valid.
+    """Validate a document against its declared schema, and return the errors and warnings found.
 
-    Ids that are used twice and references that lead nowhere are mistakes as well; they are looked for when the form
-    is right.
-
-    `none` accepts everything, with a warning. A claim that is missing or unknown is an error: nothing is guessed.
+    If the structure is valid, duplicate ids and dangling references are checked too. The schema `none` accepts
+    everything with a warning. A missing or unknown schema name is an error.
     """
     return validate_root(document.root, grammars)
 
 
 def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """As `validate`, of a document of which there is the `cib` element only."""
+    """Validate a `cib` element in the same way as `validate`."""
     claim = root.get("validate-with")
     line = root.sourceline or 0
     if claim == NONE:
-        text = "validate-with is 'none': mistakes are not found, this is deprecated"
+        text = (
+            "validate-with='none' is deprecated because it disables validation. Set validate-with to a schema version"
+        )
         return (Report("schema.none", "warning", text, "cib", "", line, attribute="validate-with"),)
     if claim is None or claim not in schema_names():
         names = schema_names()
@@ -54,38 +57,40 @@ def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Repo
         text = f"attribute 'validate-with' {found}, expected {names[0]} to {names[-2]}"
         if claim in _WITHDRAWN:
             text = (
-                f"attribute 'validate-with' is '{claim}', a version that was withdrawn: "
-                f"write {_WITHDRAWN[claim]} in its place"
+                f"attribute 'validate-with' names the withdrawn schema '{claim}'. Replace it with {_WITHDRAWN[claim]}"
             )
         elif claim is None and root.find(".//attributes/nvpair") is not None:
-            text = "this is the CIB of a Heartbeat 2, which nothing later reads: enter it with 'crm configure'"
+            text = (
+                "this CIB is in the Heartbeat 2 format, which is not supported. Recreate the configuration "
+                "with 'crm configure'"
+            )
         return (Report("schema.unknown", "error", text, "cib", "", line, attribute="validate-with"),)
     return conformance(root, claim, grammars) or integrity(root)
 
 
 def separate_validator() -> Callable[[Document], tuple[Report, ...]]:
-    """Return a `validate` with compiled grammars of its own, for another thread: libxml2 shares none between two."""
+    """Return a validator with its own compiled schemas, because libxml2 cannot share them between threads."""
     grammars = cache(_compile)
     return lambda document: validate(document, grammars)
 
 
 def conforms(root: Element, version: str) -> bool:
-    """Say whether a document without status conforms to the grammar of a version."""
+    """Return whether a document without status conforms to the given schema version."""
     if _nests_deeply(root):
         return not explain(cib_grammar(version), root)
     return _validator(version).accepts(root)
 
 
 def has_former_options(root: Element) -> bool:
-    """Say whether a valid document has options that got other names or places in pacemaker-3.0.
+    """Return whether a valid CIB uses options that were renamed or moved in the pacemaker-3.0 schema.
 
-    That a document of an older version has none is seen by its conforming to 3.0.
+    The result is False if the CIB declares an older schema but also validates against 3.0.
     """
-    return is_former(root.get("validate-with", "")) and not conforms(_without_status(root), "pacemaker-3.0")
+    return is_legacy_schema(root.get("validate-with", "")) and not conforms(_without_status(root), "pacemaker-3.0")
 
 
 def conformance(root: Element, version: str, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """Return what does not conform to the grammar of a version, such as `pacemaker-3.9`, whatever is claimed."""
+    """Return the document's errors against a given schema, such as `pacemaker-3.9`, ignoring `validate-with`."""
     if _nests_deeply(root):
         return explain(cib_grammar(version), root)
     validator = (grammars or _validator)(version)
@@ -99,7 +104,7 @@ def conformance(root: Element, version: str, grammars: Grammars | None = None) -
 
 
 def _nests_deeply(root: Element) -> bool:
-    """Whether rules, the only elements that may stand in their like without end, do so more than `RULES_DEEP` deep."""
+    """Return whether rules, the only recursive elements, are nested more than `RULES_DEEP` levels deep."""
     configuration = root.find("configuration")
     if configuration is None:
         return False
@@ -113,10 +118,10 @@ def _nests_deeply(root: Element) -> bool:
 
 
 def _without_status(root: Element) -> Element:
-    """Return the document without a status that stands in its place; the tree stays as it is.
+    """Return the CIB without its status section, for faster validation. The original is left unchanged.
 
-    Anything goes inside it, and going through it would cost more than the whole configuration. So would taking it out
-    of the tree and putting it back, for which lxml goes through all of it as well; therefore the rest is copied.
+    The schema allows any content in the status section, yet traversing it takes longer than validating the
+    configuration. Detaching the section would also make lxml traverse it, so the other sections are copied instead.
     """
     status = root[-1] if len(root) else None
     if status is None or status.tag != "status" or status.attrib:

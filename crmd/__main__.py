@@ -1,4 +1,4 @@
-"""`python -m crmd`: the controller of a node; with an option, a look at its configuration instead."""
+"""Entry point of `python -m crmd`, which runs the controller or checks the node's configuration."""
 
 import argparse
 import sys
@@ -7,16 +7,20 @@ from cib.tree.xpath_cost import CostGuard
 from crmd.daemon.configuration_check import UnusableConfiguration, preview, problems
 from crmd.daemon.daemon import run
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 
 def main(arguments: list[str]) -> int:
-    """Run the daemon until it is stopped, or do what the option says; return the exit code."""
+    """Run the daemon, or the check that an option selects, and return the exit code."""
     parser = argparse.ArgumentParser(prog="crmd", description="The controller of a cluster node.")
     mode = parser.add_mutually_exclusive_group()
-    mode.add_argument("--check", action="store_true", help="tell what is wrong with cib.xml, ha.cf and haresources")
-    mode.add_argument("--import-preview", action="store_true", help="print what haresources becomes at a first start")
-    parser.add_argument("--node", default="", help="name of this node (default: what uname -n prints)")
+    mode.add_argument("--check", action="store_true", help="check cib.xml, ha.cf and haresources for errors, and exit")
+    mode.add_argument(
+        "--import-preview",
+        action="store_true",
+        help="print the configuration that the first start would import from haresources, and exit",
+    )
+    parser.add_argument("--node", default="", help="name of this node (default: the output of uname -n)")
     options = parser.parse_args(arguments)
     directories = NodeDirectories.from_environment()
     if options.check:

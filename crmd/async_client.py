@@ -1,4 +1,4 @@
-"""The client for programs with an event loop: live views."""
+"""An asyncio client that subscribes to CIB and cluster state changes, for live displays."""
 
 from __future__ import annotations
 
@@ -8,22 +8,25 @@ from crmd.client import WatchEvent, event_of
 from crmd.client_errors import NotConnected
 from crmd.messages import Subscribe
 from crmd.wire import decode_reply, encode
-from ipc import unix
-from ipc.blocking import DaemonUnreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport import unix_sockets
+from ipc.transport.blocking_client import DaemonUnreachable
 
 
 class AsyncClient:
-    """The watch of `Client` for programs with an event loop (live views)."""
+    """A controller client with which asyncio programs can watch the cluster for changes."""
 
     def __init__(self, directories: NodeDirectories | None = None, user: str = "") -> None:
         self._directories = directories or NodeDirectories.from_environment()
         self._user = user
 
     async def watch(self) -> AsyncIterator[WatchEvent]:
-        """As Client.watch. Raises NotConnected at the start or when the controller goes away."""
+        """Yield cluster changes as the controller reports them.
+
+        This is the asyncio version of `Client.watch`. Raise `NotConnected` if the connection fails or closes.
+        """
         try:
-            connection = await unix.connect(self._directories.crmd_socket)
+            connection = await unix_sockets.connect(self._directories.crmd_socket)
         except OSError as error:
             path = self._directories.crmd_socket
             raise NotConnected(str(DaemonUnreachable(path, error.strerror or str(error)))) from error
@@ -35,4 +38,4 @@ class AsyncClient:
                     yield event
         finally:
             connection.close()
-        raise NotConnected("the cluster on this node closed the connection; was it stopped?")
+        raise NotConnected("the controller closed the connection; check that the cluster is still running on this node")

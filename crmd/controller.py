@@ -1,12 +1,12 @@
-"""The controller of one node: the member that it always is, the DC that it is for a term, and the paths between them.
+"""The controller's core, which routes events between the local member and, while this node is DC, its term.
 
-The rules (docs/design/election.md has the argument):
+The safety argument in docs/design/election.md relies on these rules:
 
-- `handle` takes one event and returns effects in order. What a part asks for is in the outbox that all share, and is
-  done before anything else goes on: given to another part here, or to the shell.
-- The state machine (`crmd.states`) says when a term begins and ends. What a DC had asked for ends with its term.
-- Messages of this node to itself take the way of all others, so that a DC treats itself as any member.
-- Nothing is sent or taken outside the view that it belongs to.
+- `handle` processes one event and returns its effects in order. Components share an outbox, which is emptied before
+  anything else happens. Each effect goes to another component or to the I/O shell.
+- The state machine (`crmd.states`) begins and ends terms. A DC's pending effects are discarded when its term ends.
+- Messages to the local node are handled like all others, so the DC treats itself as an ordinary member.
+- A message is sent and accepted only in the view that it belongs to.
 """
 
 from __future__ import annotations
@@ -18,21 +18,20 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.replica import Replica
-from cib.replication.apart import DocumentRead, Examined, TriedOut
+from cib.replication.background_validation import DocumentRead, Examined, TriedOut
 from cib.replication.dry_run import WriteConditions
 from cib.replication.events import TIMER_PREFIX, Persisted, PersistFailed, RoleChanged
-from crmd import advice
-from crmd.dc import emptying
+from crmd import status_warnings
+from crmd.dc import draining_nodes
+from crmd.dc.client_requests import fencing_reply
 from crmd.dc.coordinator import Coordinator
 from crmd.dc.join import JOIN_TIMER
 from crmd.dc.outbox import Happened
-from crmd.dc.tool_requests import told_of_fencing
 from crmd.dc_term import DcTerm, EarlierTerms
 from crmd.events import (
     ClientAsked,
     ControllerSettings,
     Effect,
-    ErrandDone,
     Event,
     ExecutorConnected,
     ExecutorGone,
@@ -41,6 +40,7 @@ from crmd.events import (
     FromLink,
     HeartbeatGone,
     LinkEnded,
+    NodeTaskDone,
     Paused,
     Scheduled,
     ScheduleFailed,
@@ -48,8 +48,7 @@ from crmd.events import (
     ToHeartbeat,
     WallClock,
 )
-from crmd.local_member import LocalMember, PartEffect, PeerChanged
-from crmd.local_replica import (
+from crmd.local_cib_replica import (
     CibAdopted,
     CibEffect,
     ConfigurationHere,
@@ -60,8 +59,9 @@ from crmd.local_replica import (
     ReplicaInStep,
     WriteEnded,
 )
-from crmd.member.accepted_dc import OfferVerdict
-from crmd.member.connections import SEARCH_TIMER
+from crmd.local_member import LocalMember, PartEffect, PeerChanged
+from crmd.member.dc_acceptance import OfferVerdict
+from crmd.member.dc_follower import OFFER_TIMER, SILENCE_TIMER, LetGo
 from crmd.member.election import (
     VOTE_TIMER,
     Candidacy,
@@ -71,14 +71,14 @@ from crmd.member.election import (
     VotedLate,
     WonElection,
 )
-from crmd.member.follower import OFFER_TIMER, SILENCE_TIMER, LetGo
 from crmd.member.local_executor import RanHere, TableHere
 from crmd.member.local_fencer import FencingOver
-from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
+from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
+from crmd.member.remote_connections import SEARCH_TIMER
 from crmd.messages import (
     ClusterState,
 )
-from crmd.outbox import Common, Outbox, Say, TellDc, take
+from crmd.outbox import Common, Outbox, SendToMembers, TellDc, take
 from crmd.peer_messages import (
     ABILITIES,
     NO_TERM,
@@ -103,7 +103,7 @@ from crmd.peer_messages import (
 )
 from crmd.serving.requests import ToolWrite
 from crmd.states import FsaAction, FsaInput, State, StateMachine
-from crmd.timers import Timers, Whose, timer_of
+from crmd.timers import TimerOwner, Timers, timer_of
 from heartbeat.file_changes import FilesTaken
 from heartbeat.messages import (
     Delivered,
@@ -121,16 +121,20 @@ from heartbeat.messages import (
     ViewLost,
     Welcome,
 )
-from ipc.notice import OTHER, Notices
+from ipc.status_notices import OTHER, Notices
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from stonith.fencer import Fencer
 
-_LIMITS_FOR_OTHERS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
+_PEER_TIMEOUTS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
 
 
 class Controller:
-    """Owns the state machine, the member, and the DC while there is one here."""
+    """The decision logic of `crmd`, which performs no I/O.
+
+    It contains the controller's state machine and the components that run on every node. While this node is the DC, it
+    also contains the components that run only on the DC.
+    """
 
     def __init__(self, settings: ControllerSettings, replica: Replica, fencer: Fencer, now: Milliseconds) -> None:
         self._me = settings.node
@@ -142,47 +146,49 @@ class Controller:
         self._effects: list[Effect] = []
         self._timers = Timers()
         self._inbox: deque[PeerMessage] = deque()
-        """Messages of this node to itself."""
+        """Messages that this node sent to itself."""
         self._outbox: Outbox[PartEffect] = Outbox()
-        self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_know, self._is_recorded)
+        self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_support, self._is_recorded)
         self._dc: DcTerm | None = None
         self._handover = EarlierTerms(settings.last_transition)
-        self._told: ClusterState | None = None
+        self._published_state: ClusterState | None = None
 
-    # the door
+    # Public interface
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Process one event and return the resulting effects (I/O requests), which the caller must perform in order."""
         member = self._member
         self._now = now
         member.cib.wall = (now + self._offset_ms) // 1000
-        self._take(event)
-        self._carry_out()
+        self._dispatch(event)
+        self._flush_outbox()
         self._settle()
-        if member.local_fencer.own_end:
-            member.leaving.fenced_alive(member.local_fencer.own_end)
+        if member.local_fencer.fenced_alive_reason:
+            member.leaving.fenced_alive(member.local_fencer.fenced_alive_reason)
         if member.leaving.due and self.state is not State.STOPPING:
             self._input(FsaInput.LEAVE)
-        member.leaving.tell_waits(gone=self.state is State.STOPPING)
-        if (state := self.cluster_state()) != self._told:
-            self._told = state
+        member.leaving.report_progress(gone=self.state is State.STOPPING)
+        if (state := self.cluster_state()) != self._published_state:
+            self._published_state = state
             self._outbox.put(StateChanged(state))
-        self._carry_out()
+        self._flush_outbox()
         effects, self._effects = self._effects, []
         return effects
 
     @property
     def document(self) -> Document:
-        """The CIB as it is here."""
+        """The local copy of the CIB."""
         return self._member.cib.document
 
     def write_conditions(self) -> WriteConditions:
-        """Return the state that decides whether a write is accepted now, for a dry run."""
+        """Return a copy of the CIB and cluster state, against which a dry run can test whether writes would be
+        accepted.
+        """
         return self._member.write_conditions()
 
     @property
     def state(self) -> State:
-        """The state of the state machine."""
+        """The current state of the controller's state machine."""
         return self._machine.state
 
     @property
@@ -192,33 +198,33 @@ class Controller:
 
     @property
     def dc(self) -> str:
-        """The node that decides; empty: there is none that this one serves."""
+        """The name of the DC that this node has joined, or an empty string."""
         follower = self._member.follower
         return follower.term.dc if follower.serving else ""
 
     @property
     def fencing(self) -> bool:
-        """Whether the cluster fences, as this node's replica has it."""
+        """Whether fencing is enabled in the local CIB."""
         return self._member.cib.options().stonith_enabled
 
     @property
     def counts_on_watchdogs(self) -> bool:
-        """Whether lost nodes are to reset themselves, as this node's replica has it."""
+        """Whether the local CIB enables watchdog fencing, in which lost nodes are assumed to reset themselves."""
         return self.fencing and self._member.cib.options().watchdog_timeout_ms != 0
 
     @property
     def timers(self) -> tuple[SetTimer, ...]:
-        """What this controller waits for, the next first."""
+        """The pending timers, earliest first."""
         return self._timers.waiting
 
-    # what only a DC knows: this one, or what the one elsewhere has said
+    # Cluster state, which comes from the local DC or from the last status that the DC sent
 
     def cluster_state(self) -> ClusterState:
-        """The controller's state as tools see it."""
+        """Return the controller's state as it is reported to clients."""
         membership, status, dc = self._member.membership, self._member.follower.status, self._dc
         version = self.document.version
         if dc is not None or status is None:
-            notices = self._advice()
+            notices = self._notices()
             texts, topics = tuple(notices), tuple(notices.values())
         else:
             texts, topics = status.advice, status.topics
@@ -236,7 +242,7 @@ class Controller:
             advice=texts,
             topics=topics,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
-            all_know=tuple(filter(self._all_know, ABILITIES)),
+            all_know=tuple(filter(self._all_support, ABILITIES)),
             node_ids=membership.settings.node_ids,
         )
 
@@ -244,12 +250,12 @@ class Controller:
     def _allows_writes(self) -> bool:
         return self._member.membership.quorum.allows_writes(self._member.local_replica.point.stamp.view)
 
-    def _advice(self) -> Notices:
-        """What people should know, as this node sees it."""
+    def _notices(self) -> Notices:
+        """Return the notices that this node adds to the cluster status display."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
-        waiting_for = emptying.sentences(membership.emptying, fencing=options.stonith_enabled)
-        waiting_for += advice.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
-        return dict.fromkeys(waiting_for, OTHER) | advice.sentences(
+        waiting_for = draining_nodes.drain_notices(membership.draining, fencing=options.stonith_enabled)
+        waiting_for += status_warnings.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
+        return dict.fromkeys(waiting_for, OTHER) | status_warnings.cluster_notices(
             options,
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),
@@ -259,9 +265,9 @@ class Controller:
             dc.coordinator.advice if dc is not None else {},
         )
 
-    def _all_know(self, ability: str) -> bool:
+    def _all_support(self, ability: str) -> bool:
         if self._dc is not None:
-            return self._dc.coordinator.join.all_know(ability)
+            return self._dc.coordinator.join.all_support(ability)
         follower = self._member.follower
         return follower.serving and follower.status is not None and ability in follower.status.all_know
 
@@ -270,7 +276,7 @@ class Controller:
 
     # events
 
-    def _take(self, event: Event) -> None:
+    def _dispatch(self, event: Event) -> None:
         now, member, dc = self._now, self._member, self._dc
         match event:
             case FromHeartbeat(message):
@@ -295,11 +301,11 @@ class Controller:
                 if dc is not None:
                     dc.coordinator.schedule_failed(request, reason, now)
             case ClientAsked():
-                member.asked(event, now)
+                member.on_client_request(event, now)
             case Persisted() | PersistFailed() | Examined() | TriedOut() | DocumentRead():
                 member.local_replica.done(event, now)
-            case ErrandDone(sender, number, reply):
-                self._outbox.say(sender, ForwardAnswer(number, reply))
+            case NodeTaskDone(sender, number, reply):
+                self._outbox.send(sender, ForwardAnswer(number, reply))
             case WallClock(offset_ms):
                 self._offset_ms = offset_ms
                 member.cib.wall = (now + offset_ms) // 1000
@@ -313,7 +319,10 @@ class Controller:
                 assert_never(event)
 
     def _executor_replaced(self) -> None:
-        """A new lrmd may have lost what the old one was asked: the DC is told all that it has."""
+        """Report the state of all local resources to the DC after the executor has restarted.
+
+        This is needed because operation requests may have been lost in the restart.
+        """
         node, follower = self._member.node, self._member.follower
         if not node.replaced:
             return
@@ -341,20 +350,20 @@ class Controller:
             case PeerProcess(node, peer_state):
                 member.peer(node, peer_state, self.state, now)
             case NodesEmptying(nodes, stop_failed):
-                member.membership.emptying, member.membership.stop_failed = nodes, stop_failed
+                member.membership.draining, member.membership.stop_failed = nodes, stop_failed
                 if dc is not None:
-                    dc.emptying(nodes, now)
+                    dc.on_nodes_draining(nodes, now)
             case SelfResets(nodes):
                 member.own_resets(nodes, now)
                 if dc is not None and nodes:
-                    dc.coordinator.nodes_reset_themselves(now)
+                    dc.coordinator.record_watchdog_fencing(now)
             case SettingsChanged(settings):
                 member.membership.settings = settings
-                member.cib.take_settings(settings)
+                member.cib.apply_settings(settings)
             case StopRequested(reason):
-                member.leaving.asked(reason, now)
+                member.leaving.request(reason, now)
             case FilesTaken():
-                member.files.taken(message, member.follower.term, member.local_replica.disk_failure)
+                member.files.on_result(message, member.follower.term, member.local_replica.disk_failure)
             case Delivered(sender, view, payload):
                 self._delivered(sender, view, payload)
             case _:
@@ -362,36 +371,41 @@ class Controller:
 
     def _timer(self, name: str) -> None:
         now, timer, member = self._now, timer_of(name), self._member
-        if timer in _LIMITS_FOR_OTHERS and (again := self._timers.put_off(name, now)) is not None:
+        if timer in _PEER_TIMEOUTS and (again := self._timers.postpone(name, now)) is not None:
             self._effects.append(again)
             return
         self._timers.fired(name)
         if timer is None:
             core = member.local_replica if name.startswith(TIMER_PREFIX) else member.local_fencer
             core.fired(name, now)
-        elif timer.whose is not Whose.DC:
+        elif timer.whose is not TimerOwner.DC:
             member.expired(timer, self.state, now, is_dc=self.is_dc)
         elif self._dc is not None:
-            self._dc.expired(timer, self.state, self._advice, now)
+            self._dc.expired(timer, self.state, self._notices, now)
 
-    # what the parts ask for
+    # Effects of the components
 
-    def _carry_out(self) -> None:
-        """Do all that was asked for, in order; what comes of one thing is done before the next."""
+    def _flush_outbox(self) -> None:
+        """Perform the effects, such as messages and CIB writes, that the controller's components have queued, in order.
+
+        If one effect produces new effects, they are performed before the rest of the queue.
+        """
         for effect in take(self._outbox):
             self._perform(effect)
             if self._outbox.effects:
-                self._carry_out()
+                self._flush_outbox()
 
     def _settle(self) -> None:
-        """Let the DC do what it can, until nothing is left to do here."""
+        """Deliver the messages that this node sent to itself and run the DC's next steps, until nothing is
+        left to do.
+        """
         while True:
-            self._member.go_on(self._now)
-            self._carry_out()
+            self._member.advance(self._now)
+            self._flush_outbox()
             self._perform_dc()
             if self._inbox:
                 self._peer_message(self._me, self._inbox.popleft())
-                self._carry_out()
+                self._flush_outbox()
                 continue
             if self._dc is None:
                 return
@@ -400,31 +414,34 @@ class Controller:
                 return
 
     def _perform_dc(self) -> bool:
-        """Do what the DC asks for; False if that was nothing."""
+        """Perform the effects (such as messages and CIB writes) that the DC has queued.
+
+        Return whether there were any.
+        """
         dc, done = self._dc, False
         while dc is not None and dc is self._dc and dc.perform_next(self._now):
-            self._carry_out()
+            self._flush_outbox()
             done = True
         if self._member.local_replica.commit_due:
             self._member.local_replica.commit(self._now)
-            self._carry_out()
+            self._flush_outbox()
             done = True
         return done
 
     def _perform(self, effect: Common | PartEffect) -> None:
         now, member, dc = self._now, self._member, self._dc
         match effect:
-            case Say(to, message):
-                self._say(to, message)
+            case SendToMembers(to, message):
+                self._send(to, message)
             case TellDc(message):
                 if self.dc:
-                    self._say((self.dc,), message)
+                    self._send((self.dc,), message)
             case Happened(happened):
                 self._input(happened)
             case RoundBegan() | WonElection() | LostElection() | VotedLate():
-                self._of_election(effect)
+                self._on_election_effect(effect)
             case TableHere(table):
-                member.follower.table_here(table, member.is_leaving)
+                member.follower.on_resource_table(table, member.is_leaving)
             case RanHere(answer):
                 member.ran(answer, now)
             case LetGo():
@@ -436,22 +453,22 @@ class Controller:
                     dc.coordinator.peer(node, peer_state, self.state, now)
             case FencingOver(asked=asked, done=done):
                 if dc is not None and asked.term == dc.term:
-                    dc.fencing_over(effect, now)
-                elif asked.origin:  # a tool is told in any case: the loss of the node that it had fenced ends the term
-                    self._outbox.say(asked.origin, ForwardAnswer(asked.number, told_of_fencing(done)))
+                    dc.on_fencing_result(effect, now)
+                elif asked.origin:  # Reply even after the term has ended, because losing the fenced node ends it.
+                    self._outbox.send(asked.origin, ForwardAnswer(asked.number, fencing_reply(done)))
             case ToolWrite(_, requests, user, program, force):
                 member.local_replica.write(effect, requests, now, user=user, client=program, force=force)
             case (
                 WriteEnded() | OthersChanged() | ConfigurationHere() | ReplicaInStep() | CibAdopted() | NodesCommitted()
             ):
-                self._of_replica(effect)
+                self._on_replica_effect(effect)
             case SetTimer() | CancelTimer():
-                self._timers.asked(effect)
+                self._timers.record(effect)
                 self._effects.append(effect)
             case _:
                 self._effects.append(effect)
 
-    def _of_election(self, effect: ElectionEffect) -> None:
+    def _on_election_effect(self, effect: ElectionEffect) -> None:
         match effect:
             case RoundBegan(round_, reason):
                 self._outbox.note("info", "election.round", f"election round {round_}: {reason}", round=round_)
@@ -459,15 +476,15 @@ class Controller:
             case WonElection():
                 self._input(FsaInput.WON)
             case LostElection(_, winner):
-                self._outbox.note("info", "election.lost", f"{winner} is to be DC", dc=winner)
+                self._outbox.note("info", "election.lost", f"{winner} won the DC election", dc=winner)
                 self._input(FsaInput.LOST)
             case VotedLate(node, incarnation):
                 if self._dc is not None:
                     self._dc.coordinator.voted_late(node, incarnation, self.state, self._now)
                 elif self._member.follower.is_new_controller(node, incarnation):
-                    self._member.election.next_round(f"the DC {node} has a new controller", self._now)
+                    self._member.election.next_round(f"the controller of the DC {node} restarted", self._now)
 
-    def _of_replica(self, effect: CibEffect) -> None:
+    def _on_replica_effect(self, effect: CibEffect) -> None:
         now, member, dc = self._now, self._member, self._dc
         match effect:
             case WriteEnded(DcWrite() as writer, outcome):
@@ -483,7 +500,7 @@ class Controller:
                 if dc is not None:
                     dc.others_changed(effect, now)
             case ConfigurationHere():
-                member.cib.numbers.look(self.document)
+                member.cib.numbers.observe(self.document)
                 if dc is not None and self._allows_writes:
                     dc.coordinator.register.keep_numbers()
                 if dc is not None:
@@ -498,12 +515,12 @@ class Controller:
                     dc.adopted(now, ok=ok)
             case NodesCommitted(nodes):
                 if dc is not None:
-                    dc.tell_voters(nodes)
-                self._carry_out()
-                self._voters(nodes)
+                    dc.broadcast_voters(nodes)
+                self._flush_outbox()
+                self._set_voters(nodes)
 
-    def _voters(self, nodes: tuple[str, ...]) -> None:
-        """These nodes have a vote from now on."""
+    def _set_voters(self, nodes: tuple[str, ...]) -> None:
+        """Store a new list of the nodes that have a quorum vote, and pass it to the cluster stack."""
         if nodes and nodes != self._member.cib.voters:
             self._member.cib.voters = nodes
             self._outbox.put(ToHeartbeat(NodeList(nodes)))
@@ -514,14 +531,14 @@ class Controller:
 
     def _input(self, happened: FsaInput) -> None:
         before = self.state
-        entry = self._machine.take(happened)
+        entry = self._machine.apply(happened)
         if entry.state is not before:
             self._outbox.note("info", "fsa", f"{before.value} -> {entry.state.value} ({happened.value})")
         for action in entry.actions:
             self._act(action)
-            self._carry_out()
+            self._flush_outbox()
         if self._dc is not None and entry.state is not before:
-            self._dc.coordinator.tell(self.state, self._advice())
+            self._dc.coordinator.publish_status(self.state, self._notices())
 
     def _act(self, action: FsaAction) -> None:
         now, member = self._now, self._member
@@ -536,7 +553,7 @@ class Controller:
                 if self._dc is not None:
                     dc, self._dc = self._dc, None
                     self._handover = dc.end()
-                self._outbox.cancel(*self._timers.of(Whose.DC))
+                self._outbox.cancel(*self._timers.owned_by(TimerOwner.DC))
             case FsaAction.FORGET_DC:
                 follower.forget_dc()
                 member.clients.no_dc()
@@ -550,7 +567,7 @@ class Controller:
                 election.standing = Candidacy(is_dc=False, served=0)
                 member.local_replica.role(RoleChanged("none"), now)
                 member.clients.no_dc()
-                self._carry_out()
+                self._flush_outbox()
                 follower.answer_offer(member.is_leaving, now)
             case FsaAction.SERVE:
                 follower.serve(quorate=membership.quorum.quorate)
@@ -560,40 +577,40 @@ class Controller:
                 self._coordinator.finalize(now)
             case FsaAction.RECORD:
                 follower.serve_oneself(quorate=membership.quorum.quorate)
-                # Only now: a winner that nobody has confirmed has nothing that would speak for it.
+                # A winner ranks as acting DC in later elections only after the members have confirmed it.
                 election.standing = Candidacy(is_dc=True, served=len(self._coordinator.taking_part()))
                 if self._coordinator.record(now):
                     member.connections.joined(now)
                 member.was_recorded()
                 if membership.own_resets:
-                    self._coordinator.nodes_reset_themselves(now)
+                    self._coordinator.record_watchdog_fencing(now)
                 member.clients.new_dc(self._me)
             case FsaAction.COMPUTE:
                 self._coordinator.compute()
             case FsaAction.EXECUTE:
                 self._coordinator.execute()
             case FsaAction.REST:
-                self._coordinator.rest(now)
+                self._coordinator.enter_idle(now)
             case FsaAction.DEPART:
-                # A round that began now, by a timer that was set before, would concern nobody.
+                # Prevent a pending timer from starting another election round.
                 election.leave()
                 self._outbox.cancel(LEAVE_TIMER)
                 number = membership.view.number if membership.view is not None else 0
-                self._outbox.put(ToHeartbeat(member.leaving.last_word(number)))
+                self._outbox.put(ToHeartbeat(member.leaving.stop_ready_message(number)))
             case FsaAction.INTEGRATE:
                 pass
             case _:
                 assert_never(action)
 
     def _begin_term(self) -> None:
-        """This node won the election."""
+        """Begin a term as DC after winning the election."""
         member = self._member
         assert member.membership.view is not None
         term = Term(member.membership.view.number, member.election.round, self._me)
         continuing = member.follower.served == self._handover.term != NO_TERM
         if not member.follower.accept_oneself(term):
-            # Another DC of this very round was accepted before the votes were counted.
-            member.election.next_round("two winners in one round", self._now)
+            # This node accepted another DC in the same round before it counted the votes.
+            member.election.next_round("two nodes won the same DC election round", self._now)
             return
         member.local_fencer.wants_history(member.membership.names, self._now)
         self._dc = DcTerm(self._outbox, self._settings, member, term, self._handover)
@@ -602,12 +619,12 @@ class Controller:
 
     @property
     def _coordinator(self) -> Coordinator:
-        assert self._dc is not None, "only a DC does this"
+        assert self._dc is not None, "this node is not the DC"
         return self._dc.coordinator
 
-    # members
+    # Messages between controllers
 
-    def _say(self, to: tuple[str, ...], message: PeerMessage) -> None:
+    def _send(self, to: tuple[str, ...], message: PeerMessage) -> None:
         view = self._member.membership.view
         if view is None:
             return
@@ -624,9 +641,9 @@ class Controller:
         try:
             message = decode(payload)
         except PeerMessageError as error:
-            self._outbox.note("warning", "peer.garbled", f"a message of {sender.name} is dropped: {error}")
+            self._outbox.note("warning", "peer.garbled", f"dropped an invalid message from {sender.name}: {error}")
             return
-        self._member.follower.heard(sender.name, self._now)
+        self._member.follower.record_activity(sender.name, self._now)
         self._peer_message(sender.name, message)
 
     def _peer_message(self, sender: str, message: PeerMessage) -> None:
@@ -636,35 +653,35 @@ class Controller:
                 self._offered(sender, message)
             case Refuse(term, accepted):
                 if dc is not None and term == dc.term != accepted:
-                    member.election.next_round(f"{sender} serves another DC", now)
+                    member.election.next_round(f"{sender} has accepted another DC", now)
             case VotersCommitted(term, nodes):
                 if term == member.follower.term:
-                    self._voters(nodes)
+                    self._set_voters(nodes)
             case Forward() | ForwardAnswer():
                 if not member.forwarded(sender, message, now) and dc is not None:
-                    dc.heard(sender, message, self.state, now)
+                    dc.on_message(sender, message, self.state, now)
             case JoinRequest() | CibHere() | JoinConfirm() | OrderDone() | Results() | FilesAnswer() | OfRemote():
                 if dc is not None:
-                    dc.heard(sender, message, self.state, now)
+                    dc.on_message(sender, message, self.state, now)
             case Reached(node) if dc is not None:
                 dc.coordinator.remotes.reached(sender, node, now)
-                member.heard(sender, message, now)
+                member.on_message(sender, message, now)
             case _:
-                member.heard(sender, message, now)
+                member.on_message(sender, message, now)
 
     def _offered(self, sender: str, offer: Offer) -> None:
         follower, election = self._member.follower, self._member.election
         if offer.term.round < election.round:
-            follower.refuse(sender, offer.term, "an offer")
+            follower.refuse(sender, offer.term, "a join offer")
             return
         if offer.term.round > election.round:
-            # Its round begins first: that ends what this node had to do with an earlier DC, offers included.
+            # Enter the offer's round first, which discards all state of the previous DC, including its offers.
             election.accept(offer.term.round, self._now)
-            self._carry_out()
+            self._flush_outbox()
         if follower.judge_offer(sender, offer) is OfferVerdict.REFUSE:
             if self._dc is not None and offer.term.round == self._dc.term.round:
-                election.next_round("two DCs in one round", self._now)
+                election.next_round("two nodes claim to be DC in the same election round", self._now)
             return
         election.accept(offer.term.round, self._now)
-        self._carry_out()
+        self._flush_outbox()
         self._input(FsaInput.OFFER)

@@ -1,6 +1,6 @@
-"""This node as the DC, for one term: it is made when the election is won, and dropped with all that it had asked for.
+"""Connects the DC's components (`crmd.dc`) to the local member for the duration of one term.
 
-What a DC does is in `crmd.dc`. Here is the way between that and the member which this node always is.
+A term is created when this node wins an election. When it ends, its pending effects are discarded.
 """
 
 from __future__ import annotations
@@ -12,9 +12,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.replica_messages import Outcome
-from cib.typed.changes import classify
+from cib.typed_views.change_events import classify
 from crmd.dc.abort_reasons import abort_for
-from crmd.dc.admission import GATE_TIMER
+from crmd.dc.action_execution import PATIENCE_TIMER, Execution
+from crmd.dc.attribute_dampening import DAMPEN_TIMER
 from crmd.dc.coordinator import (
     BEAT_TIMER,
     BURST_TIMER,
@@ -25,14 +26,13 @@ from crmd.dc.coordinator import (
     Coordinator,
     Hold,
 )
-from crmd.dc.dampening import DAMPEN_TIMER
-from crmd.dc.emptying import holds_back
-from crmd.dc.execution import PATIENCE_TIMER, Execution
-from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
-from crmd.dc.foreign_operations import FOREIGN_TIMER
+from crmd.dc.draining_nodes import blocks_scheduling
+from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
-from crmd.dc.head_start import head_start_ms
 from crmd.dc.join import JOIN_TIMER, Join
+from crmd.dc.node_admission import GATE_TIMER
+from crmd.dc.operations_of_previous_dc import FOREIGN_TIMER
 from crmd.dc.outbox import (
     AdoptCib,
     AskOwnTable,
@@ -45,17 +45,17 @@ from crmd.dc.outbox import (
     TakeRole,
     Write,
 )
+from crmd.dc.remote.action_routing import Routes
 from crmd.dc.remote.nodes import REMOTE_TIMER
-from crmd.dc.remote.routes import Routes
-from crmd.dc.resets import Resets
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
-from crmd.dc.withheld import WITHHELD_TIMER
-from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
+from crmd.dc.two_node_fencing_delay import fencing_delay_ms
+from crmd.dc.withheld_action_retry import WITHHELD_TIMER
+from crmd.events import ControllerSettings, ToPolicyEngine
+from crmd.local_cib_replica import DcWrite, OthersChanged, dc_role
 from crmd.local_member import LocalMember
-from crmd.local_replica import DcWrite, OthersChanged, dc_role
-from crmd.member.local_fencer import Asked, FencingOver
-from crmd.messages import ClusterState, Failed, UpdateAttribute
+from crmd.member.local_fencer import FencingOrigin, FencingOver
+from crmd.messages import ClusterState, Failed, ReloadResource, UpdateAttribute
 from crmd.outbox import Common, Outbox, take
 from crmd.peer_messages import (
     NO_TERM,
@@ -72,34 +72,37 @@ from crmd.peer_messages import (
     Term,
     VotersCommitted,
 )
-from crmd.recorded.result_places import runs
+from crmd.recorded.operation_history import runs
 from crmd.states import RECORDED, State
 from crmd.timers import Timer
 from heartbeat.messages import Member, Quorum, unheard
 from ipc import exit_codes
-from ipc.notice import Notices
-from ipc.patience import STRETCH_MAX
-from ipc.units import Milliseconds
+from ipc.pause_aware_timeout import STRETCH_MAX
+from ipc.status_notices import Notices
+from ipc.time_units import Milliseconds
 
 ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer | OfRemote
 
 AWAKE_MS = 3000
-"""For the answer of a member that has stood still."""
+"""The time allowed, beyond deadtime, for a stalled member to reply."""
 
 
 class EarlierTerms(Struct, frozen=True):
-    """What a term of this controller leaves to its next one."""
+    """The state that a controller keeps after it stops being the DC, for use if it is elected again."""
 
     last_transition: int
     last_request: int = 0
-    """The number of the last question to the policy engine."""
+    """The number of the last scheduler request."""
     term: Term = NO_TERM
     known: dict[str, Member] = {}
-    """Whose state it had recorded."""
+    """The members whose state was recorded in that term."""
 
 
 class DcTerm:
-    """Invariant: there is one exactly in the states in which this node is DC."""
+    """One period of office (term) of this node as DC.
+
+    An instance exists only while the controller's state machine is in one of the DC states.
+    """
 
     def __init__(
         self,
@@ -116,19 +119,19 @@ class DcTerm:
         self._membership = member.membership
         self._cib = member.cib
         self._before = before
-        self._asked = DcOutbox()
+        self._dc_outbox = DcOutbox()
         self._open: deque[DcEffect | Common] = deque()
-        """Taken from there and not yet done."""
+        """Effects taken from the DC's outbox but not yet performed."""
         self._told_voters: tuple[tuple[str, ...], tuple[str, ...]] | None = None
-        """Which members were told last who has a vote, and what."""
-        self._life = Member(self._me, member.membership.lives[self._me])
+        """The recipients and contents of the last voter list that was broadcast."""
+        self._incarnation = Member(self._me, member.membership.generations[self._me])
         self.coordinator = self._new_coordinator(settings)
 
     def _new_coordinator(self, settings: ControllerSettings) -> Coordinator:
-        outbox, term, me, cib = self._asked, self.term, self._life, self._cib
-        resets = Resets(self._membership.last_seen)
+        outbox, term, me, cib = self._dc_outbox, self.term, self._incarnation, self._cib
+        resets = ClusterFencingStatus(self._membership.last_seen)
         cluster = self._membership.settings
-        # A member may stand still for nearly deadtime, and has to have a chance to answer after that.
+        # A member may stall for almost deadtime and must still be able to reply afterwards.
         settings = replace(settings, join_bound_ms=max(settings.join_bound_ms, cluster.deadtime_ms + AWAKE_MS))
         join = Join(
             outbox,
@@ -136,7 +139,7 @@ class DcTerm:
             me,
             settings.incarnation,
             join_bound_ms=settings.join_bound_ms,
-            # The member's own messaging layer says when that time is used up.
+            # Only a fallback: the member's own supervisor reports when the restart has taken too long.
             restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
         number = self._before.last_transition
@@ -148,16 +151,21 @@ class DcTerm:
             outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._before.last_request
         )
 
-    # its beginning and its end
+    # Start and end of the term
 
     def begin(self, now: Milliseconds, *, continuing: bool) -> None:
-        """Offer the members to join. `continuing`: no other DC was served since the term before."""
+        """Start acting as the DC and send join offers.
+
+        `continuing` means that this node was the DC before, and has not joined another DC since.
+        """
         members, follower, term = self._membership, self._member.follower, self.term
         assert members.view is not None
-        text = f"{self._me} is DC of view {term.view}, round {term.round}"
+        text = f"{self._me} is DC (membership {term.view}, election round {term.round})"
         self._outbox.note("notice", "dc.elected", text, dc=self._me)
         known = self._before.known if continuing else {}
-        own = follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._life else None
+        own = (
+            follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._incarnation else None
+        )
         self.coordinator.begin(
             members.view.members,
             members.peers,
@@ -166,50 +174,54 @@ class DcTerm:
             known,
             self._before.term,
             members.left,
-            max(self._stop_grace(), self._start_of_others()),
+            max(self._stop_grace(), self._startup_hold()),
             now,
         )
         if own is None:
             follower.wait_for_table(term)
 
     def _stop_grace(self) -> Hold:
-        """For how long lost nodes are left alone, so that they can stop what they run."""
-        return Hold(self._membership.hold_until, "of stop-grace")
+        """Return the scheduling delay that gives lost nodes time to stop their resources."""
+        return Hold(self._membership.hold_until, "for stop-grace to expire")
 
-    def _start_of_others(self) -> Hold:
-        """For how long nodes that were never seen may still be on their way up (dc-deadtime), and need no fencing.
+    def _startup_hold(self) -> Hold:
+        """Return how long a new DC waits for nodes that it has not seen yet (`dc-deadtime`), so that they can finish
+        booting instead of being fenced.
 
-        Not those of which the messaging layer knows that they are down: a controller that was restarted never saw them.
+        The DC does not wait for nodes that the cluster stack already knows to be down.
         """
-        seen = (*self._membership.lives, *self._membership.left)
+        seen = (*self._membership.generations, *self._membership.left)
         unseen = [name for name in self._cib.voters if name not in seen]
         until = self._member.started + self._cib.options().dc_deadtime_ms if unseen else 0
         return Hold(Milliseconds(until), f"for {', '.join(unseen)} to come up (dc-deadtime)")
 
     def end(self) -> EarlierTerms:
-        """Give up what only a DC does."""
+        """End this node's term as DC, and return the state to keep in case it is elected again."""
         dc = self.coordinator
         self._refuse_fencings(dc)
-        self._outbox.put(StopWorker())
         return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term())
 
     def _refuse_fencings(self, dc: Coordinator) -> None:
-        """Members ask the next DC for what this one has not begun, except to fence: that might be done twice."""
-        open_effects = [*self._open, *take(self._asked)]
+        """Reject the queued client fencing requests when this node stops being the DC.
+
+        Other requests need no reply, because the members resend them to the next DC. Fencing requests are never resent,
+        since a node could then be fenced twice.
+        """
+        open_effects = [*self._open, *take(self._dc_outbox)]
         begun_never = [(each.origin, each.number) for each in open_effects if isinstance(each, FenceForTool)]
         for origin, number in (*begun_never, *dc.clients.unserved_fencings()):
-            text = "the DC changed before it had begun; try again"
-            self._outbox.say(origin, ForwardAnswer(number, Failed(0, exit_codes.TRY_AGAIN, text)))
+            text = "the DC changed before fencing had started; try again"
+            self._outbox.send(origin, ForwardAnswer(number, Failed(0, exit_codes.TRY_AGAIN, text)))
 
-    # what the DC asks for
+    # Effects
 
     def perform_next(self, now: Milliseconds) -> bool:
-        """Do the next thing that the DC asks for; False if there is none.
+        """Perform the DC's next queued effect, such as a message or a CIB write. Return False if there is none.
 
-        One at a time: it may end the term, and with that what else was asked for.
+        Effects are performed one at a time, because any of them may end this node's term as DC and invalidate the rest.
         """
         if not self._open:
-            self._open.extend(take(self._asked))
+            self._open.extend(take(self._dc_outbox))
         if not self._open:
             return False
         self._perform(self.coordinator, self._open.popleft(), now)
@@ -225,12 +237,12 @@ class DcTerm:
                 self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
                 spare_ms = (
-                    0 if action == "on" or delay_ms or self._cib.is_remote(target) else self._head_start_ms(target)
+                    0 if action == "on" or delay_ms or self._cib.is_remote(target) else self._fencing_delay_ms(target)
                 )
                 told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
                 if action != "on" and target not in self._membership.names:
                     why = unheard(target, told) or why
-                asked = Asked(dc.term, number, why=why)
+                asked = FencingOrigin(dc.term, number, why=why)
                 self._member.local_fencer.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
             case FenceForTool():
                 self._fence_for_tool(dc, effect, now)
@@ -243,20 +255,24 @@ class DcTerm:
             case _:
                 self._outbox.put(effect)
 
-    def _head_start_ms(self, target: str) -> int:
+    def _fencing_delay_ms(self, target: str) -> int:
         members = self._membership
 
         def running_on(node: str) -> int:
             names = {entry.resource for entry in self._cib.history(node)}
             return sum(runs(self._cib.history(node, name)) for name in names)
 
-        return head_start_ms(members.quorum, members.names, self._me, target, running_on)
+        return fencing_delay_ms(members.quorum, members.names, self._me, target, running_on)
 
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
-        asked = Asked(dc.term, effect.number, effect.origin, effect.asker)
-        if effect.confirmed and self._cib.is_remote(effect.target) and dc.execution.routes.takes_orders(effect.target):
-            text = f"{effect.target} is connected, so it is not down"
-            self._outbox.say(effect.origin, ForwardAnswer(effect.number, Failed(0, 1, text)))
+        asked = FencingOrigin(dc.term, effect.number, effect.origin, effect.asker)
+        if (
+            effect.confirmed
+            and self._cib.is_remote(effect.target)
+            and dc.execution.routes.accepts_requests(effect.target)
+        ):
+            text = f"cannot confirm {effect.target} as down: it is still connected to the cluster"
+            self._outbox.send(effect.origin, ForwardAnswer(effect.number, Failed(0, 1, text)))
             return
         if effect.confirmed:
             self._member.local_fencer.confirm(asked, effect.target, now)
@@ -266,7 +282,7 @@ class DcTerm:
             if name.lower() == effect.target.lower():
                 dc.register.reset_by_tool(name, now)
                 if self._cib.is_remote(name):
-                    dc.execution.abort(f"{name} is to be reset", now)
+                    dc.execution.abort(f"fencing of {name} was requested", now)
 
     def _take_role(self, dc: Coordinator, members: tuple[str, ...], now: Milliseconds) -> None:
         votes = self._cib.voters
@@ -275,60 +291,68 @@ class DcTerm:
         role = dc_role(dc.term, members, votes, self._membership.quorum, told=told, confirmed_in=confirmed_in)
         self._member.local_replica.role(role, now)
 
-    # what the DC hears
+    # Events
 
-    def heard(self, sender: str, message: ToDc, state: State, now: Milliseconds) -> None:
-        """A member told the DC something."""
+    def on_message(self, sender: str, message: ToDc, state: State, now: Milliseconds) -> None:
+        """Dispatch a member's message to the responsible component of the DC."""
         dc = self.coordinator
         match message:
             case JoinRequest():
                 self._requested(dc, sender, message, state, now)
             case CibHere():
-                dc.cib_here(sender, message)
+                dc.on_cib_fetched(sender, message)
             case JoinConfirm(term):
                 if term == dc.term:
                     dc.confirmed(sender, now)
             case OrderDone():
-                dc.order_done(sender, message, now)
+                dc.on_action_reply(sender, message, now)
             case Results(fencing=FencingHere() as fencing):
-                dc.register.fencing_told(sender, fencing, now, recorded=state in RECORDED)
+                dc.register.on_fencer_status(sender, fencing, now, recorded=state in RECORDED)
             case Results():
                 dc.results(sender, message, now)
             case Forward(number, UpdateAttribute(private=True) as request):
-                dc.private.asked(sender, number, request)
+                dc.private.submit(sender, number, request)
+            case Forward(number, ReloadResource() as reload):
+                dc.clients.reloads.submit(sender, number, reload, now, is_idle=dc.idle(state))
             case Forward():
-                dc.clients.asked(sender, message)
+                dc.clients.submit(sender, message)
             case ForwardAnswer(number):
-                dc.register.heard(sender, number, now)
+                dc.register.on_confirmation(sender, number, now)
             case OfRemote():
                 if (done := dc.remotes.joins.receive(sender, message, now)) is not None:
-                    dc.order_done(message.node, done, now)
+                    dc.on_action_reply(message.node, done, now)
             case FilesAnswer(term, taken):
                 if term == dc.term:
-                    dc.clients.files.answered(sender, taken, now)
+                    dc.clients.files.on_reply(sender, taken, now)
 
     def _requested(self, dc: Coordinator, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
         if dc.is_outranked_by(request):
-            reason = f"{sender} has a newer configuration than the one that was agreed on"
+            reason = f"{sender} has a newer configuration than the one that the DC chose"
             self._member.election.next_round(reason, now)
         elif (beyond := dc.outranking_round(request)) is not None:
-            reason = f"{sender} has taken orders of a DC of round {beyond}"
+            reason = f"{sender} has already run actions for a previous DC, which was elected in round {beyond}"
             self._member.election.next_round(reason, now, beyond)
         else:
-            dc.requested(sender, request, state, now)
+            dc.on_join_request(sender, request, state, now)
 
     def written(self, writer: DcWrite, outcome: Outcome, now: Milliseconds) -> None:
-        """A write that a DC here asked for ended."""
+        """Pass the result of a CIB write to the DC component that requested it.
+
+        Results of writes from an earlier term as DC are ignored.
+        """
         if self.term == writer.term:
             self.coordinator.written(writer.purpose, not outcome.rc, outcome.text, now)
 
     def others_changed(self, change: OthersChanged, now: Milliseconds) -> None:
-        """Somebody else changed the CIB: what was decided may be out of date."""
+        """Abort the transition if an external CIB change affects scheduling."""
         if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
-    def fencing_over(self, over: FencingOver, now: Milliseconds) -> None:
-        """The fencer answered what this term had asked."""
+    def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:
+        """Pass a fencing result to the DC component that requested the fencing.
+
+        Ignore the result if the request was made before the latest DC election.
+        """
         dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
             dc.clients.fenced(asked.origin, asked.number, done, now)
@@ -336,51 +360,55 @@ class DcTerm:
             dc.execution.fencings.done(asked.number, done.ok, done.reason, done.life, now)
 
     def adopted(self, now: Milliseconds, *, ok: bool) -> None:
-        """The chosen CIB is this node's now, or can't be read."""
+        """Continue the join after the local replica has adopted the fetched CIB or failed to parse it."""
         if ok:
             self.coordinator.adopted(now)
         else:
-            self.coordinator.fetch_failed("it cannot be read")
+            self.coordinator.fetch_failed("the document cannot be parsed")
 
-    def tell_voters(self, nodes: tuple[str, ...]) -> None:
-        """Tell the members who has a vote; once, since every change of the configuration says so again."""
+    def broadcast_voters(self, nodes: tuple[str, ...]) -> None:
+        """Send the list of voting nodes to all members, unless the same members have already received that list."""
         told = (self.coordinator.taking_part(), nodes)
         if told != self._told_voters:
             self._told_voters = told
-            self._outbox.say("", VotersCommitted(self.term, nodes))
+            self._outbox.send("", VotersCommitted(self.term, nodes))
 
     def quorum_changed(self, quorum: Quorum, state: State, now: Milliseconds) -> None:
-        """The same view has quorum now, or has lost it."""
+        """Handle the gain or loss of quorum without a change of membership."""
         self.coordinator.quorum(quorum, state, self._stop_grace(), now)
         self.coordinator.take_role()
 
-    def emptying(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
-        """These nodes left the view and still stop what they ran (`crmd.dc.emptying`)."""
+    def on_nodes_draining(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
+        """Abort the transition if lost nodes are still stopping their own resources and fencing is disabled.
+
+        See `crmd.dc.draining_nodes`.
+        """
         if nodes and not self._cib.options().stonith_enabled:
-            self.coordinator.execution.abort(f"{', '.join(nodes)} must become empty first", now)
+            self.coordinator.execution.abort(f"waiting for the resources on {', '.join(nodes)} to stop", now)
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
-        """Do what can be done in this state."""
-        dc, nodes, fencing = self.coordinator, self._membership.emptying, self._cib.options().stonith_enabled
-        if not holds_back(nodes, state, fencing=fencing) or dc.must_stop:
+        """Run the DC's next steps and serve the queued client requests, as far as the controller's state allows."""
+        dc, nodes, fencing = self.coordinator, self._membership.draining, self._cib.options().stonith_enabled
+        if not blocks_scheduling(nodes, state, fencing=fencing) or dc.must_stop:
             dc.advance(state, now, emptying=bool(nodes) and not fencing)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             dc.clients.serve(now)
+        dc.clients.reloads.check_lost()
         if dc.clients.waiting and dc.idle(state):
             dc.clients.idle(cluster_state())
 
     def expired(self, timer: Timer, state: State, advice: Callable[[], Notices], now: Milliseconds) -> None:
-        """A timer of the DC's fired; `advice` is for its sign of life."""
+        """Dispatch an expired DC timer. `advice` supplies the notices for the periodic status broadcast."""
         dc = self.coordinator
         kind = timer.of()
         if kind == BEAT_TIMER:
             dc.beat(state, advice(), now)
         elif kind == RECHECK_TIMER:
-            dc.execution.abort("it is time to look again", now)
+            dc.execution.abort("the cluster recheck timer expired", now)
         elif kind == JOIN_TIMER:
             dc.join_expired(state, now)
         elif kind == GATE_TIMER:
-            dc.unheard(state, now)
+            dc.on_confirmation_timeout(state, now)
         elif kind == FETCH_TIMER:
             dc.fetch_timed_out(now)
         elif kind == RETRY_TIMER:
@@ -388,16 +416,16 @@ class DcTerm:
         elif kind == WITHHELD_TIMER:
             dc.retry_withheld(now)
         elif kind == ARRIVED_TIMER:
-            dc.execution.results.turn_over(now)
+            dc.execution.results.process_batch(now)
         elif kind == DAMPEN_TIMER:
             (number,) = timer.about
-            dc.clients.dampening.over(number, now)
+            dc.clients.dampening.flush(number, now)
         elif kind == FILES_TIMER:
             dc.clients.files.expired(now)
         elif kind == REMOTE_TIMER:
             dc.remotes.expired(now)
         elif kind == FOREIGN_TIMER:
-            dc.execution.foreign_lost(now)
+            dc.execution.expire_inherited(now)
         elif kind == ACTION_TIMER:
             transition, action = timer.about
             dc.execution.lost(transition, action, now)
@@ -405,8 +433,8 @@ class DcTerm:
             transition, action = timer.about
             dc.execution.fence_again(transition, action, now)
         elif kind == FENCED_HERE_TIMER:
-            request, life = timer.about
-            dc.execution.fencings.had_time_to_reboot(request, life, now)
+            request, incarnation = timer.about
+            dc.execution.fencings.had_time_to_reboot(request, incarnation, now)
         else:
-            # After these the DC goes on by itself.
+            # These timers only trigger `advance`, which follows every event.
             assert kind in (HOLD_TIMER, BURST_TIMER, PATIENCE_TIMER), f"unknown timer {timer.name}"

@@ -1,7 +1,7 @@
-"""This node as a member of its cluster, whoever is DC: its view, its replica, its executor, its fencer and its tools.
+"""The part of the controller that runs on every member: membership, CIB replica, executor, fencer and clients.
 
-It owns the parts that last as long as the controller, and keeps the order in which they hear of a change. Of a DC on
-this node it knows no more than of one elsewhere.
+It owns the components that live as long as the controller, and defines the order in which they learn of a change. It
+treats a local DC exactly like a remote one.
 """
 
 from __future__ import annotations
@@ -18,35 +18,29 @@ from crmd.dc.outbox import Happened
 from crmd.events import (
     ClientAsked,
     ControllerSettings,
-    DoErrand,
     FromLink,
     LinkEnded,
+    RunNodeTask,
     ToClient,
     ToHeartbeat,
 )
-from crmd.leaving import Leaving
-from crmd.local_replica import (
-    CibEffect,
-    LocalReplica,
-    dc_role,
-    member_role,
-)
-from crmd.member.connections import LINK_BEAT_TIMER, Connections
-from crmd.member.device_queries import DeviceQueries
+from crmd.local_cib_replica import CibEffect, LocalReplica, dc_role, member_role
+from crmd.member.dc_follower import OFFER_TIMER, Follower, LetGo
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
     Candidacy,
     Election,
     ElectionEffect,
 )
-from crmd.member.fencing_checks import FencingChecks
-from crmd.member.follower import OFFER_TIMER, Follower, LetGo
+from crmd.member.fence_device_queries import DeviceQueries
+from crmd.member.fence_device_tests import FencingChecks
+from crmd.member.ha_cf_changes import LocalFiles
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
-from crmd.member.local_files import LocalFiles
-from crmd.member.membership import KnownMembership, in_words
-from crmd.member.pings import PING_TIMER, Pings
-from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
+from crmd.member.local_resource_stop import LEAVE_TIMER, LOCAL_STOP_TIMER
+from crmd.member.membership import KnownMembership, describe_view
+from crmd.member.reachability_probes import PING_TIMER, Pings
+from crmd.member.remote_connections import LINK_BEAT_TIMER, Connections
 from crmd.messages import (
     CheckFencing,
     Errand,
@@ -57,6 +51,7 @@ from crmd.messages import (
     QueryPrivate,
     UpdateAttribute,
 )
+from crmd.node_shutdown import NodeShutdown
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     FENCING_CHECKS,
@@ -82,12 +77,12 @@ from crmd.peer_messages import (
     TryToReach,
     Vote,
 )
-from crmd.recorded import remote_use
+from crmd.recorded import remote_feature_set
 from crmd.recorded.cib_view import CibView
-from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
+from crmd.serving.private_attribute_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.states import FsaInput, State
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import (
     PeerState,
     Quorum,
@@ -97,22 +92,25 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes
-from ipc.note import Level
-from ipc.units import Milliseconds
+from ipc.log.record import Level
+from ipc.time_units import Milliseconds
 from lrmd.messages import Ran
-from stonith.events import OwnReset
+from stonith.events import WatchdogPromise
 from stonith.fencer import Fencer
 
 
 class PeerChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the election has heard of a member's controller, now the DC has to."""
+    """Notifies the DC that another member's controller process has started or stopped.
+
+    The election logic has already handled the change.
+    """
 
     node: str
     state: PeerState
 
 
 PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | ToolWrite | Happened | PeerChanged
-"""What one part says to another."""
+"""The effects that one component of the controller sends to another."""
 
 ToMember = (
     Vote | FetchCib | JoinAck | DcStatus | PrivateChanged | Order | CancelOrder | ForgetOrder | LeaveOrder | FilesOrder
@@ -121,7 +119,10 @@ ToMember = (
 
 
 class LocalMember:
-    """Its parts are the controller's and the DC's to call, too."""
+    """Holds the controller components that run on every cluster node, including the DC, and routes events to them.
+
+    Other parts of the controller may also call these components directly.
+    """
 
     def __init__(
         self,
@@ -133,7 +134,11 @@ class LocalMember:
         all_know: Callable[[str], bool],
         is_recorded: Callable[[], bool],
     ) -> None:
-        """Only the DC can say whether all members have an ability, and whether the CIB has what they told."""
+        """Create the controller components that run on every cluster node.
+
+        Two callbacks provide information from the DC. `all_know` returns whether all members support a given
+        capability. `is_recorded` returns whether the DC has written all members' states to the CIB.
+        """
         me = self._me = settings.node
         self._outbox = outbox
         self._all_know = all_know
@@ -143,7 +148,7 @@ class LocalMember:
         self.membership = membership = KnownMembership()
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
-        self.election.goes_ahead = lambda: remote_use.is_declared(cib)
+        self.election.goes_ahead = lambda: remote_feature_set.is_declared(cib)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
         links = count(1)
         self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)
@@ -159,60 +164,69 @@ class LocalMember:
             outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
         )
         self.private = PrivateRequests(outbox, me, cib, membership, follower, self.clients)
-        self.leaving = Leaving(outbox, settings, membership, node, follower, cib, self.local_replica, all_know)
+        self.leaving = NodeShutdown(outbox, settings, membership, node, follower, cib, self.local_replica, all_know)
 
     @property
     def is_leaving(self) -> bool:
-        """Whether this node is to stop."""
+        """Whether this node is shutting down."""
         return bool(self.leaving.reason)
 
-    def go_on(self, now: Milliseconds) -> None:
-        """Do what has waited for something that may have come about."""
-        self.follower.tell_of_fencing(self.local_fencer.known(self.membership.lives))
-        self.fencing_checks.give_way(self.follower.fencing.resets)
-        self._device_queries.give_way(self.follower.fencing.resets)
-        self.private.go_on(now)
-        self.clients.go_on()
+    def advance(self, now: Milliseconds) -> None:
+        """Send the local fencer's status to the DC, and resume any deferred client requests that can now proceed."""
+        self.follower.report_fencer_status(self.local_fencer.known(self.membership.generations))
+        self.fencing_checks.yield_to_fencing(self.follower.fencing.resets)
+        self._device_queries.yield_to_fencing(self.follower.fencing.resets)
+        self.private.advance(now)
+        self.clients.advance()
 
     # views
 
     def welcomed(self, message: Welcome, state: State, now: Milliseconds) -> None:
-        """A messaging layer is there, perhaps a new one, and says where things stand."""
+        """Initialise the settings and membership from the cluster stack's `Welcome` message."""
         self.follower.takes_files = message.takes_files
         self.cib.voters = message.nodes
-        self.cib.take_settings(message.settings)
+        self.cib.apply_settings(message.settings)
         self.membership.welcomed(message)
         self.local_fencer.configure(now)
         if message.view is not None:
-            # A controller that was killed may have waited until those that were lost have stopped what they run.
+            # Include the lost nodes, because the previous controller may have died during their stop-grace.
             view = ViewInstalled(message.view, message.quorum, message.down, message.lost, message.lost_at)
             self.election.comes_late = True
             self.installed(view, now)
         elif self.membership.view is not None or state is State.STARTING:
-            self.lost("this node has not joined a view yet", now)
+            self.lost("it has not joined the cluster yet", now)
 
     def installed(self, message: ViewInstalled, now: Milliseconds) -> None:
-        """A new view: nodes came, left or were lost. What goes on here is the cluster's matter again."""
+        """Start a DC election for a new cluster membership.
+
+        If this node was stopping its resources because it had dropped out of the cluster, cancel the remaining stops.
+        """
         view = message.view
         self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled, voters=self.cib.voters)
-        self.node.generation = self.membership.lives[self._me]
+        self.node.generation = self.membership.generations[self._me]
         known = (pair for pair in self.follower.deaf if not set(pair) <= set(view.names))
         self.follower.deaf = (*(pair for pair in known if set(pair).isdisjoint(message.lost)), *message.deaf)
-        self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)
+        self._outbox.note("notice", "view", describe_view(message), view=view.number, quorate=message.quorum.quorate)
         self.node.local_stop.cancel()
         self._outbox.cancel(LOCAL_STOP_TIMER)
-        # Where many begin together, all would ask all: there the DC does, and the others ask the DC.
+        # In a large cluster, only the DC collects the fencing history, and the other members get it from the DC.
         asks = len(view.members) <= ALL_TO_ALL_MAX or self.election.comes_late
-        self.local_fencer.members(view.names, self.membership.lives, now, asks=asks)
-        self._tell_own_resets(now)
+        self.local_fencer.members(view.names, self.membership.generations, now, asks=asks)
+        self._update_self_fencing(now)
         self._outbox.put(Happened(FsaInput.VIEW))
         self._reset_if_cut_off(message)
 
     def _reset_if_cut_off(self, message: ViewInstalled) -> None:
-        """`no-quorum-policy=fence`: each member does it to itself, since a part that is cut off may reach no device.
+        """Reset this node if it has lost quorum and `no-quorum-policy=fence`. Each node resets itself, because an
+        isolated partition may not reach a fence device.
 
-        Not a node that never had quorum, which would be reset at each boot; nor where the others said goodbye, and so
-        take over nothing; nor one of two, which may be without quorum only until an arbiter has answered.
+        The node is not reset in these cases:
+
+        - It has never had quorum. Otherwise it would reset itself after every boot.
+
+        - The other nodes shut down cleanly, so they will not take over its resources.
+
+        - It belongs to a two-node cluster and may only be waiting for the arbiter's vote.
         """
         options, quorum = self.cib.options(), message.quorum
         wanted = options.no_quorum_policy == "fence" and options.stonith_enabled and not options.maintenance_mode
@@ -220,65 +234,76 @@ class LocalMember:
             self._outbox.put(ToHeartbeat(Reset("this node has lost quorum, and no-quorum-policy is fence")))
 
     def lost(self, reason: str, now: Milliseconds) -> None:
-        """This node is in no view any more; what runs here goes on for a while, as far as that is safe."""
+        """Handle the loss of membership, stopping the local resources now or after a delay if the policy
+        requires it.
+        """
         options = self.cib.options()
-        self._out(reason, now)
+        self._leave_view(reason, now)
         if options.no_quorum_policy in ("ignore", "freeze") or options.maintenance_mode:
             return
-        # Without fencing the others recover after deadtime, so it must stop at once. With fencing they wait until this
-        # node is down, so that a view that comes back soon saves a restart of everything.
+        # Without fencing, the other nodes recover after deadtime, so resources must stop at once. With fencing, they
+        # wait until this node is down, so a quick rejoin can avoid restarting everything.
         if options.stonith_enabled and (grace_ms := self.membership.settings.deadtime_ms):
             self._outbox.timer(LOCAL_STOP_TIMER, now + grace_ms)
         else:
             self.node.local_stop.begin(reason)
 
     def messaging_died(self, now: Milliseconds) -> None:
-        """Nobody speaks for this node any more: everything here has to stop."""
+        """Stop all local resources because the heartbeat daemon died and the other nodes will consider this
+        node lost.
+        """
         self.files.messaging_died()
-        self.leaving.forget()
-        reason = "the messaging layer died"
-        self._out(reason, now)
+        self.leaving.cancel()
+        reason = "the heartbeat daemon died"
+        self._leave_view(reason, now)
         self.node.local_stop.begin(reason)
 
-    def _out(self, reason: str, now: Milliseconds) -> None:
+    def _leave_view(self, reason: str, now: Milliseconds) -> None:
         level: Level = "warning" if self.membership.view is not None else "info"
         self.membership.lost()
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
         self.election.standing = Candidacy(is_dc=False, served=0)
         self.election.leave()
-        self._outbox.note(level, "view.lost", f"this node is in no view: {reason}")
+        self._outbox.note(level, "view.lost", f"this node is not a cluster member: {reason}")
         self._outbox.put(Happened(FsaInput.VIEW_LOST))
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
-        """The same view has quorum now, or has lost it."""
+        """Handle the gain or loss of quorum without a change of membership."""
         self.membership.quorum_changed(quorum, now)
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
         self.follower.quorum_changed(quorate=quorum.quorate)
 
     def own_resets(self, nodes: tuple[SelfReset, ...], now: Milliseconds) -> None:
-        """These nodes reset themselves when they are cut off."""
+        """Record which nodes reset themselves with a watchdog when they are isolated."""
         self.membership.own_resets = nodes
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
 
-    def _tell_own_resets(self, now: Milliseconds) -> None:
+    def _update_self_fencing(self, now: Milliseconds) -> None:
         of = self.membership.own_resets
         self.local_fencer.own_resets(
-            tuple(OwnReset(one.name, one.generation, one.after_ms, self.membership.without(one.name)) for one in of),
+            tuple(
+                WatchdogPromise(one.name, one.generation, one.after_ms, self.membership.excluded_since(one.name))
+                for one in of
+            ),
             now,
         )
 
     def peer(self, node: str, state: PeerState, own: State, now: Milliseconds) -> None:
-        """A member's controller came, went away for a moment, or is gone."""
+        """Handle a change in the state of another member's controller process."""
         self.membership.peers[node] = state
         if self.membership.view is not None and own is not State.STOPPING and node != self._me:
             self.election.peer(node, state == "up", now)
-            # That may end the election, which comes first: a round begun now would be taken for the one that was won.
+            # That may end the election, whose result must be handled first. Otherwise a new round could be mistaken for
+            # the one that was won.
             self._outbox.put(PeerChanged(node, state))
         if state != "up":
             self.clients.controller_away(node)
 
     def dc_gone(self, peer: PeerChanged, now: Milliseconds) -> bool:
-        """Without its controller a DC is none: begin a round if it is that, and say so."""
+        """Start a new election if `peer` reports that the DC's controller has stopped.
+
+        Return whether an election was started.
+        """
         if peer.state == "up" or peer.node != self.follower.term.dc:
             return False
         reason = f"the controller of the DC {peer.node} is {peer.state}"
@@ -287,22 +312,22 @@ class LocalMember:
         return True
 
     def paused(self, duration_ms: int, state: State, now: Milliseconds) -> None:
-        """Whatever it decided before may be out of date: a new round, before anything that came meanwhile."""
-        self._outbox.note("warning", "paused", f"this controller did not run for {duration_ms} ms")
-        # Nor does it claim to be DC: the others may have one by now.
+        """Start a new election after this process stalled, before acting on any state that may now be outdated."""
+        self._outbox.note("warning", "paused", f"the controller was stalled for {duration_ms} ms")
+        # Do not vote as acting DC, because the others may have elected a new one.
         if self.membership.view is not None and state is not State.STOPPING:
             self.election.standing = Candidacy(is_dc=False, served=0)
             self.election.next_round("paused", now)
 
     def was_recorded(self) -> None:
-        """The CIB has the state of all members of this view."""
+        """Remember that the DC has written the state of all current members to the CIB."""
         assert self.membership.view is not None
         self.follower.recorded = self.membership.view.members
 
     # the executor
 
     def executor_gone(self, state: State, now: Milliseconds) -> None:
-        """lrmd ended."""
+        """Notify the components that lrmd has exited."""
         self.node.executor_gone(leaving=state is State.STOPPING)
         self.local_fencer.executor_lost(now)
         self.fencing_checks.executor_gone()
@@ -310,71 +335,81 @@ class LocalMember:
         self.clients.executor_gone()
 
     def ran(self, answer: Ran, now: Milliseconds) -> None:
-        """An agent outside any history has ended: it concerns the part that had it run."""
+        """Pass the result of a one-off agent call to the component that requested it."""
         if not any(part.ran(answer, now) for part in (self.local_fencer, self.fencing_checks, self._device_queries)):
             self.clients.ran(answer)
 
-    # remote machines
+    # remote nodes
 
     def _serves_for_remotes(self) -> bool:
         return self.follower.serving and self.follower.dc_knows_remotes
 
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
-        """A remote machine said something, or a link to one ended."""
-        if not self.pings.heard(event, now):
-            self.connections.heard(event, now)
+        """Dispatch a message or disconnection from a remote node.
+
+        It goes to the component that opened the connection, which is either a reachability ping or the node's
+        connection resource.
+        """
+        if not self.pings.on_link_event(event, now):
+            self.connections.on_link_event(event, now)
 
     # tools
 
     def write_conditions(self) -> WriteConditions:
-        """Return the state that decides whether a write is accepted once all members have joined the DC."""
+        """Return the CIB and cluster state for a dry run of writes, assuming that all members have joined the DC."""
         members, votes, quorum = tuple(self.membership.names), self.cib.voters, self.membership.quorum
         told, confirmed_in = sum(name in votes for name in members), self._replica.point.stamp.view
         role = dc_role(self.follower.term, members, votes, quorum, told=told, confirmed_in=confirmed_in)
         return self._replica.write_conditions(role)
 
-    def asked(self, event: ClientAsked, now: Milliseconds) -> None:
-        """A tool on this node wants something."""
+    def on_client_request(self, event: ClientAsked, now: Milliseconds) -> None:
+        """Dispatch a local client's request to the responsible component."""
         match event.request:
             case FenceHistory() as wanted:
                 self._outbox.put(ToClient(event.client, self.local_fencer.history(wanted, event.user, now)))
             case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
-                text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
+                text = (
+                    "testing the fencing devices requires all members to have joined and to run a version "
+                    "that supports it"
+                )
                 self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
             case QueryDevices() as query:
-                self._device_queries.asked(event, query, now, has_executor=self.fencing_checks.has_executor)
+                self._device_queries.submit(event, query, now, has_executor=self.fencing_checks.has_executor)
             case UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes:
-                self.private.asked(event, about_attributes, now)
+                self.private.submit(event, about_attributes, now)
             case _:
-                self.clients.asked(event, now)
+                self.clients.submit(event, now)
 
     def forwarded(self, sender: str, message: Forward | ForwardAnswer, now: Milliseconds) -> bool:
-        """Take what a tool elsewhere asks of this very node, or the answer for one here; False: it is the DC's."""
+        """Handle a client request that another node forwarded to this node, or another node's reply to a local client.
+
+        Return False if the message must be handled by the DC logic instead.
+        """
         match message:
             case Forward(number, QueryNode() as request, user):
-                self._outbox.say(sender, self.clients.read(number, request, user))
+                self._outbox.send(sender, self.clients.read(number, request, user))
             case Forward(number, CheckFencing() as request):
-                self.fencing_checks.asked(sender, number, request, self.local_fencer.resets, now)
+                self.fencing_checks.submit(sender, number, request, self.local_fencer.resets, now)
             case Forward(number, request, _, asker) if isinstance(request, Errand):
-                self._outbox.put(DoErrand(sender, number, request, asker))
+                self._outbox.put(RunNodeTask(sender, number, request, asker))
             case ForwardAnswer(number) if number >= 0:
-                self.clients.answered(message)
-                self.private.answered(sender, message)
+                self.clients.on_reply(message)
+                self.private.on_reply(sender, message)
             case _:
                 return False
         return True
 
     # other members
 
-    def heard(self, sender: str, message: ToMember, now: Milliseconds) -> None:
-        """Take what any member gets, from the DC or from another."""
+    def on_message(self, sender: str, message: ToMember, now: Milliseconds) -> None:
+        """Dispatch a message from the DC or another member to the responsible component."""
         match message:
             case Vote():
                 self.election.received(sender, message, now)
             case FetchCib(term):
                 if term == self.follower.term:
                     document = self.cib.document.to_compact_bytes()
-                    self._outbox.say(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
+                    self._outbox.send(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
             case JoinAck(term, private, remote_nodes):
                 if self.follower.acknowledged(term, private):
                     self.follower.dc_knows_remotes = remote_nodes
@@ -388,19 +423,19 @@ class LocalMember:
             case Dampened():
                 self.private.dampened(message)
             case Order() | CancelOrder() | ForgetOrder() | LeaveOrder():
-                self.follower.order(sender, message, now)
+                self.follower.handle_request(sender, message, now)
             case ToRemote():
                 if self.follower.serving and sender == self.follower.term.dc:
-                    self.connections.pass_on(message)
+                    self.connections.relay(message)
             case TryToReach(node, _, asker, for_ms) if asker == self._me and for_ms:
                 self.connections.passed_on(node, now)
             case TryToReach():
-                self.pings.asked(message, now)
+                self.pings.start(message, now)
             case Reached(node):
                 self.connections.reached(sender, node, now)
             case FilesOrder(term):
                 if term == self.follower.term:
-                    self.files.ordered(message)
+                    self.files.handle_request(message)
             case Recorded(keys):
                 self.node.recorder.recorded(keys)
             case OfReplica(inner):
@@ -413,28 +448,28 @@ class LocalMember:
     # time
 
     def expired(self, timer: Timer, state: State, now: Milliseconds, *, is_dc: bool) -> None:
-        """A timer of one of its parts fired."""
+        """Dispatch an expired timer to the component that set it."""
         match timer.whose:
-            case Whose.ELECTION:
+            case TimerOwner.ELECTION:
                 self.election.expired(now)
-            case Whose.RECORDER:
+            case TimerOwner.RECORDER:
                 self.node.recorder.expired(now)
-            case Whose.REMOTE if timer == LINK_BEAT_TIMER:
+            case TimerOwner.REMOTE if timer == LINK_BEAT_TIMER:
                 self.connections.beat(now)
-            case Whose.REMOTE:
-                (self.pings if timer == PING_TIMER else self.connections).go_on(now)
-            case Whose.TOOLS if timer.of() == PRIVATE_TIMER:
+            case TimerOwner.REMOTE:
+                (self.pings if timer == PING_TIMER else self.connections).advance(now)
+            case TimerOwner.TOOLS if timer.of() == PRIVATE_TIMER:
                 self.private.expired(*timer.about)
-            case Whose.TOOLS:
+            case TimerOwner.TOOLS:
                 self.clients.expired(*timer.about)
-            case Whose.LEAVING if timer == LEAVE_TIMER:
-                self.leaving.waited(now)
-            case Whose.LEAVING:
+            case TimerOwner.LEAVING if timer == LEAVE_TIMER:
+                self.leaving.on_timer(now)
+            case TimerOwner.LEAVING:
                 if self.membership.view is None:
-                    self.node.local_stop.begin("there is no view")
-            case Whose.MEMBER if timer == OFFER_TIMER:
+                    self.node.local_stop.begin("this node is not a cluster member")
+            case TimerOwner.MEMBER if timer == OFFER_TIMER:
                 if state is State.PENDING and self.follower.term == NO_TERM:
-                    self.election.next_round("the winner offers nothing", now)
-            case Whose.MEMBER:
+                    self.election.next_round("the newly elected DC did not invite this node to join", now)
+            case TimerOwner.MEMBER:
                 if not is_dc and self.membership.view is not None and self.follower.is_dc_silent(now):
-                    self.election.next_round(f"the DC {self.follower.term.dc} is silent", now)
+                    self.election.next_round(f"the DC {self.follower.term.dc} is not responding", now)

@@ -1,9 +1,10 @@
-"""`python -m crmd.start_check FILE NODE...`: what would prevent a start, told to heartbeat, which can't look itself.
+"""`python -m crmd.start_check FILE NODE...`: the preflight check of haresources and cib.xml that heartbeat runs.
 
-FILE is haresources, which may be missing. Standard input has ha.cf's stonith lines as JSON (`[{"line": 7, "words":
-["stonith_host", ...]}]`). These are imported at the very first start only: later, what is wrong with them is no reason
-to stay down. cib.xml is looked at where no version of this software is recorded beside it: where there is one, a
-cib.xml that can't be used does not prevent a start, since the last good version takes its place.
+FILE is haresources, which may be missing. Standard input has the stonith lines of ha.cf as JSON, such as `[{"line": 7,
+"words": ["stonith_host", ...]}]`. They are checked only before the first start, when they are imported.
+
+cib.xml is checked only if there is no cib.history next to it. Otherwise an invalid cib.xml does not prevent a start,
+because the last good version replaces it.
 """
 
 import sys
@@ -11,21 +12,22 @@ from pathlib import Path
 
 import msgspec
 
-from crmd.classic.fencing import FencingProblem, convert_line
-from crmd.classic.files import can_fence_with, finder_of, parameter_files, status_reader_of
-from crmd.classic.haresources import ResourceLine, read_haresources
-from crmd.classic.primitives import convert
+from crmd.classic_import.fencing import FencingProblem, convert_line
+from crmd.classic_import.haresources import ResourceLine, read_haresources
+from crmd.classic_import.input_files import can_fence_with, finder_of, parameter_files, status_reader_of
+from crmd.classic_import.primitives import convert
 from crmd.daemon.configuration_check import cib_problems
-from heartbeat.config.classic_lines import StonithLine
-from ipc.directories import NodeDirectories
-from ipc.problems import Problem, has_errors, render
-from lrmd.classes.classic_plugins import PACKAGE
+from heartbeat.config.cib_import_settings import StonithLine
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.config_file_errors import Problem, has_errors, render
+from lrmd.classes.legacy_stonith_plugins import PACKAGE
 
 
 def main(arguments: list[str], given: bytes = b"") -> int:
-    """Print what is wrong, or can't work on this node. `given` is what standard input had.
+    """Check this node's configuration before startup, and print the errors and warnings.
 
-    Returns 0, 1 when there is an error, 64 for wrong arguments.
+    `given` holds the contents of standard input. Return 0 on success, 1 if there is an error, or 64 for invalid
+    arguments.
     """
     if not arguments:
         sys.stderr.write("usage: python -m crmd.start_check FILE [NODE...]\n")
@@ -35,7 +37,7 @@ def main(arguments: list[str], given: bytes = b"") -> int:
     is_first = not (directories.cib / "cib.history").exists()
     # Later the file has no effect, and may name nodes that have been removed from the cluster since.
     result = read_haresources(path, tuple(arguments[1:]) if is_first else ())
-    problems = [*result.problems, *_doubts(path, result.lines)]
+    problems = [*result.problems, *_script_warnings(path, result.lines)]
     if is_first:
         stonith = msgspec.json.decode(given, type=tuple[StonithLine, ...]) if given else ()
         is_imported = bool(result.lines) or has_errors(result.problems)
@@ -48,8 +50,8 @@ def main(arguments: list[str], given: bytes = b"") -> int:
     return 1 if unusable or has_errors(problems) else 0
 
 
-def _doubts(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
-    """Scripts that this node does not have, or that can't say whether they run."""
+def _script_warnings(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
+    """Return warnings for scripts that are missing on this node or have no `status` action."""
     find, knows_status = finder_of(path.parent), status_reader_of(path.parent)
     resources = [resource for line in lines for resource in line.resources]
     found = [(resource.line, convert(resource, find, knows_status).warning) for resource in resources]
@@ -57,7 +59,7 @@ def _doubts(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
 
 
 def _fencing(path: Path, stonith: tuple[StonithLine, ...], *, is_imported: bool) -> list[Problem]:
-    """What the import would refuse, and devices that this node could not use."""
+    """Return errors for invalid stonith lines, and warnings for devices that would not be imported or usable."""
     problems: list[Problem] = []
     files = parameter_files(stonith)
     for each in stonith:
@@ -68,11 +70,19 @@ def _fencing(path: Path, stonith: tuple[StonithLine, ...], *, is_imported: bool)
             continue
         if not can_fence_with(agent):
             package = "" if agent.startswith("fence_") else f" (package {PACKAGE})"
-            text = f"there is no fence agent '{agent}' on this node{package}; it can't fence with this device"
+            text = f"fence agent '{agent}' is not installed{package}, so this node cannot use the device"
             problems.append(Problem("warning", path, each.line, text))
         if not is_imported:
-            text = f"{each.words[0]}: devices are imported together with haresources, which has no line"
-            problems.append(Problem("warning", path, each.line, text, expected="`crm configure primitive` for it"))
+            text = f"{each.words[0]}: this device will not be imported, because haresources is missing or empty"
+            problems.append(
+                Problem(
+                    "warning",
+                    path,
+                    each.line,
+                    text,
+                    expected="a fencing resource created with `crm configure primitive`",
+                )
+            )
     return problems
 
 

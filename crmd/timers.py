@@ -1,4 +1,4 @@
-"""The controller's timers as values: who waits, for what, and what it is about; and which of them are set."""
+"""Typed identifiers for the controller's timers, and the record of which timers are pending."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from enum import Enum
 
 import msgspec
 
-from ipc.patience import LATE_MS, STEP_MS_MAX, STRETCH_MAX
+from ipc.pause_aware_timeout import LATE_MS, STEP_MS_MAX, STRETCH_MAX
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 
 
-class Whose(Enum):
-    """Who is told that a timer fired."""
+class TimerOwner(Enum):
+    """The component that handles a timer when it fires."""
 
     ELECTION = "election"
     MEMBER = "member"
@@ -21,65 +21,75 @@ class Whose(Enum):
     TOOLS = "tools"
     REMOTE = "remote"
     DC = "dc"
-    """They end with its term."""
+    """The DC, whose timers are cancelled when its term ends."""
 
 
 class Timer(msgspec.Struct, frozen=True):
-    """One thing to be reminded of. Setting it again moves it."""
+    """Identifies a timer. Setting a pending timer again reschedules it."""
 
-    whose: Whose
+    whose: TimerOwner
     what: str
     about: tuple[int, ...] = ()
-    """The numbers of what it concerns, where there may be several."""
+    """The numbers that distinguish timers of the same kind, such as a transition number and an action ID."""
 
     def of(self, *numbers: int) -> Timer:
-        """The same about this one; without numbers, the kind of it."""
+        """Return a separate instance of this timer, identified by `numbers`.
+
+        For example, each action gets its own timer, identified by the transition number and action ID.
+        """
         return Timer(self.whose, self.what, numbers)
 
     @property
     def name(self) -> str:
-        """As the shell knows it: `dc.action.17.4`."""
+        """The name under which the event loop knows this timer, such as `dc.action.17.4`."""
         return ".".join((self.whose.value, self.what, *map(str, self.about)))
 
     def at(self, at: int) -> SetTimer:
-        """The effect that sets it."""
+        """Return a request that asks the event loop to fire this timer at the time `at`."""
         return SetTimer(self.name, Milliseconds(at))
 
     def off(self) -> CancelTimer:
-        """The effect that forgets it."""
+        """Return a request that asks the event loop to cancel this timer."""
         return CancelTimer(self.name)
 
 
 def timer_of(name: str) -> Timer | None:
-    """The timer of this name; None where it is one of the CIB's replica or the fencer, which have their own."""
+    """Parse a name such as `dc.action.17.4` into a `Timer`.
+
+    Return None for the timers of the CIB replica and the fencer, which use a different naming scheme.
+    """
     whose, _, rest = name.partition(".")
     if whose not in _VALUES:
         return None
     what, *about = rest.split(".")
-    return Timer(Whose(whose), what, tuple(map(int, about)))
+    return Timer(TimerOwner(whose), what, tuple(map(int, about)))
 
 
-_VALUES = {whose.value for whose in Whose}
+_VALUES = {whose.value for whose in TimerOwner}
 
 
 class Timers:
-    """Those that are set, by name."""
+    """Tracks the controller's pending timers by name."""
 
     def __init__(self) -> None:
         self._at: dict[str, Milliseconds] = {}
         self._times_put_off: dict[str, int] = {}
 
-    def asked(self, effect: SetTimer | CancelTimer) -> None:
-        """One is set, moved or forgotten."""
+    def record(self, effect: SetTimer | CancelTimer) -> None:
+        """Record that a timer was set, rescheduled or cancelled."""
         self._times_put_off.pop(effect.name, None)
         if isinstance(effect, SetTimer):
             self._at[effect.name] = effect.at
         else:
             self._at.pop(effect.name, None)
 
-    def put_off(self, name: str, now: Milliseconds) -> SetTimer | None:
-        """A limit for others has come. If it came late this process did not run, and their answers may be waiting
-        unread: the same timer again, a few times at most."""
+    def postpone(self, name: str, now: Milliseconds) -> SetTimer | None:
+        """Extend the timeout for another node's reply if its timer fired late. Return None if the timeout must take
+        effect now.
+
+        A late timer means that this process stalled, so the reply may have arrived but not been read yet. A timeout is
+        extended at most `STRETCH_MAX` times.
+        """
         late_ms, times = now - self._at.get(name, now), self._times_put_off.get(name, 0)
         if late_ms <= LATE_MS or times >= STRETCH_MAX:
             return None
@@ -88,16 +98,16 @@ class Timers:
         return SetTimer(name, self._at[name])
 
     def fired(self, name: str) -> None:
-        """Its time has come."""
+        """Remove a timer that has fired."""
         self._at.pop(name, None)
 
     @property
     def waiting(self) -> tuple[SetTimer, ...]:
-        """All that are set, the next first."""
+        """All pending timers, earliest first."""
         in_order = sorted((at, name) for name, at in self._at.items())
         return tuple(SetTimer(name, at) for at, name in in_order)
 
-    def of(self, whose: Whose) -> tuple[Timer, ...]:
-        """Those of one part."""
+    def owned_by(self, whose: TimerOwner) -> tuple[Timer, ...]:
+        """Return the pending timers of one component."""
         timers = (timer_of(name) for name in self._at)
         return tuple(timer for timer in timers if timer is not None and timer.whose is whose)

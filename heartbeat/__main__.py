@@ -1,7 +1,7 @@
-"""The daemon's process: `python -m heartbeat --node NAME [--bind ADDRESS]`, with its directories in the environment.
+"""Entry point of the heartbeat daemon: `python -m heartbeat --node NAME [--bind ADDRESS]`.
 
-People use the command `heartbeat`, which starts this in the background. Exit codes are those of LSB init scripts:
-6 for a wrong configuration, 1 for everything else that prevents a start.
+The `heartbeat` command starts this process and passes the node's directories in the environment. Exit codes follow LSB
+init scripts: 6 for an invalid configuration and 1 for any other startup failure.
 """
 
 import asyncio
@@ -11,45 +11,45 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from heartbeat.by_systemd import notify
-from heartbeat.checks import check_files
-from heartbeat.config.engine import keep_engine, kept_engine
-from heartbeat.config.log_places import agents_log, facility_of, logfile_of
-from heartbeat.corosync.running import RingUnusable, ask_ring
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
+from heartbeat.config.log_destinations import agents_log, facility_of, logfile_of
+from heartbeat.corosync.runtime_config import RingUnusable, query_ring
+from heartbeat.daemon.base_daemon import LocalNode
+from heartbeat.daemon.corosync_stack import CorosyncDaemon
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.loop import HeartbeatDaemon
-from heartbeat.daemon.on_corosync import CorosyncDaemon
-from heartbeat.daemon.shell import NodePlace
+from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
-from heartbeat.realtime import keep_small
-from heartbeat.supervision.children import CommandOf
-from ipc.directories import NodeDirectories
+from heartbeat.preflight_checks import check_files
+from heartbeat.realtime_scheduling import release_large_blocks_eagerly
+from heartbeat.supervision.child_processes import CommandOf
+from heartbeat.systemd_unit import notify
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.log.rotation import OUTPUT_VARIABLE, reopen_output
+from ipc.log.syslog import FACILITY_VARIABLE
 from ipc.module_command import module_command
-from ipc.note import Note
-from ipc.output import OUTPUT_VARIABLE, reopen_output
-from ipc.system_log import FACILITY_VARIABLE
 
 NOT_CONFIGURED = 6
 FAILED = 1
 
 
 def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
-    """Run the node until it ends. `command_of` says how its children are run."""
+    """Run the daemon and return its exit code. `command_of` supplies the command lines of its child processes."""
     options = dict(zip(arguments[::2], arguments[1::2], strict=False))
     directories = NodeDirectories.from_environment()
     machine = os.uname().nodename
     name = options.get("--node") or machine
-    place = NodePlace(name, directories, options.get("--bind"), is_machine=name == machine)
+    place = LocalNode(name, directories, options.get("--bind"), is_machine=name == machine)
     os.umask(0o027)
-    keep_small()
+    release_large_blocks_eagerly()
     try:
         lock = take_lock(directories.run / "heartbeat.lock")
         saved = read_state(directories.state, first_generation=int(time.time()))
     except (OSError, StateUnreadable) as error:
         return _fail(str(error))
     if lock is None:
-        return _fail(f"heartbeat runs already with the run directory {directories.run}")
+        return _fail(f"another heartbeat daemon is already using the run directory {directories.run}")
     checked = check_files(directories, name)
     if checked.config is None or checked.keys is None:
         for line in checked.lines:
@@ -61,7 +61,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     try:
         log = Log(name, logfile_of(config, directories), debugfile, facility, directories.log / "ha-log")
     except OSError as error:
-        return _fail(f"the log can't be written: {error}")
+        return _fail(f"cannot open the log file: {error}")
     log.set_debug(config.debug)
     os.environ.update(agents_log(config, directories, name) | {FACILITY_VARIABLE: facility})
     for line in checked.lines:
@@ -69,11 +69,11 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     try:
         daemon: HeartbeatDaemon | CorosyncDaemon
         if config.engine == "corosync":
-            daemon = CorosyncDaemon(place, config, checked.keys, saved, ask_ring(name), log, command_of)
+            daemon = CorosyncDaemon(place, config, checked.keys, saved, query_ring(name), log, command_of)
         else:
             daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
-        if kept_engine(directories.state) != config.engine:  # its first start: any other was refused above
-            keep_engine(directories.state, config.engine)
+        if recorded_engine(directories.state) != config.engine:  # first start; `check_files` rejects later changes
+            record_engine(directories.state, config.engine)
         return asyncio.run(daemon.run(_when_ready(log)))
     except RingUnusable as error:
         _fail(str(error))
@@ -85,7 +85,9 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
 
 
 def _when_ready(log: Log) -> Callable[[], None]:
-    """From then on nobody reads our standard output: what may come there (a traceback) goes to the log."""
+    """Return a callback that reports readiness to systemd and redirects later output, such as tracebacks, to
+    the log.
+    """
 
     def ready() -> None:
         notify(os.environ.pop("NOTIFY_SOCKET", ""), "READY=1")

@@ -1,4 +1,4 @@
-"""`heartbeat arbiter`: run the arbiter of two other machines here, or have systemd do it from now on."""
+"""The `heartbeat arbiter` command, which runs the tiebreaker of a two-node cluster or installs its systemd unit."""
 
 import os
 import subprocess
@@ -6,8 +6,9 @@ import sys
 from pathlib import Path
 
 from heartbeat.config.links import UDP_PORT_DEFAULT
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
+from ipc import entry_points
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
 
 OK, FAILED, NO_PERMISSION = 0, 1, 4
@@ -16,10 +17,10 @@ UNITS = Path("/etc/systemd/system")
 
 
 def run(directories: NodeDirectories, node: str, port: int | None, bind: str | None) -> int:
-    """Become the arbiter; returns only when that is not possible."""
+    """Replace this process with the arbiter daemon. Return an exit code only on failure."""
     refused = _make_directories(directories)
     if refused == OK:
-        command, environment = module_command("heartbeat.tiebreak.arbiter_daemon")
+        command, environment = module_command(entry_points.ARBITER)
         command += ["--node", node, "--port", str(port or UDP_PORT_DEFAULT), *(["--bind", bind] if bind else [])]
         os.chdir("/")
         os.execve(command[0], command, {**os.environ, **environment, **directories.environment()})
@@ -31,13 +32,13 @@ def _make_directories(directories: NodeDirectories) -> int:
         for directory, mode in ((directories.state, 0o750), (directories.run, 0o755)):
             make_directory(directory, mode)
     except OSError as error:
-        sys.stderr.write(f"heartbeat: {error.filename}: cannot be made: {error.strerror}\n")
+        sys.stderr.write(f"heartbeat: cannot create {error.filename}: {error.strerror}\n")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
     return OK
 
 
 def enable(directories: NodeDirectories, command: list[str]) -> int:
-    """Write the unit, start it now and at each boot. `command` runs the arbiter."""
+    """Install, enable and start a systemd unit that runs the arbiter with `command`."""
     if not (directories.config / "authkeys").exists():
         sys.stderr.write(
             f"heartbeat: {directories.config / 'authkeys'} is missing: copy it from a node of the cluster first\n"
@@ -53,13 +54,13 @@ def enable(directories: NodeDirectories, command: list[str]) -> int:
         sys.stderr.write(f"heartbeat: {error.filename}: {error.strerror}\n")
         return NO_PERMISSION
     except (OSError, subprocess.CalledProcessError) as error:
-        sys.stderr.write(f"heartbeat: systemd does not start the arbiter: {error}\n")
+        sys.stderr.write(f"heartbeat: cannot start the arbiter with systemd: {error}\n")
         return FAILED
-    sys.stdout.write(f"The arbiter runs, and does so after each boot: systemctl status {UNIT}\n")
+    sys.stdout.write(f"The arbiter is running and will start at boot. To check it, run 'systemctl status {UNIT}'.\n")
     return OK
 
 
 def _quoted(word: str) -> str:
-    """A word of a unit's command line. Source: systemd.service(5), "Command lines"."""
+    """Quote an argument for a unit file, as described under "Command lines" in systemd.service(5)."""
     word = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%").replace("$", "$$")
     return f'"{word}"' if any(each.isspace() for each in word) else word

@@ -7,14 +7,15 @@ from typing import TypeVar
 import msgspec
 
 from heartbeat.file_changes import FilesTaken
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.directories import NodeDirectories
+from ipc import entry_points
+from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 ANSWER_S_MAX = 20.0
-"""Short, because administrators also restart nodes when the cluster is in trouble."""
+"""The query timeout. It is short because administrators also restart nodes when the cluster is unresponsive."""
 FORCE_VARIABLE = "HEARTBEAT_FORCE"
-"""Set to 1, it means `heartbeat -F`. Earlier versions reject that option but ignore the variable."""
+"""Setting this variable to 1 is equivalent to `-F`. Earlier versions reject the option but ignore the variable."""
 
 Answer = TypeVar("Answer")
 
@@ -24,7 +25,10 @@ class QueryFailed(Exception):
 
 
 def member_trials(directories: NodeDirectories) -> dict[str, FilesTaken]:
-    """Return each member's result of a trial reload. Raises QueryFailed."""
+    """Ask every member to check whether it could reload ha.cf and authkeys, without applying them.
+
+    Return each member's result. Raises QueryFailed.
+    """
     return _query(directories, "trials", dict[str, FilesTaken]) or {}
 
 
@@ -34,12 +38,12 @@ def restart_risks(directories: NodeDirectories) -> list[str]:
 
 
 def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> Answer | None:
-    """Return None if no controller runs here."""
+    """Run a query in a subprocess and return the decoded result, or None if the local controller is not running."""
     try:
         BlockingConnection(directories.crmd_socket).close()
     except DaemonUnreachable:  # the socket file may be left over from the last run
         return None
-    command, environment = module_command("crmsh.tools.cluster_queries")
+    command, environment = module_command(entry_points.CLUSTER_QUERIES)
     environment = {**os.environ, **environment, **directories.environment()}
     try:
         done = subprocess.run(

@@ -1,4 +1,4 @@
-"""The command `heartbeat`: start, stop, reload and look at a node. Exit codes are those of LSB init scripts."""
+"""The `heartbeat` command, which starts, stops, reloads and queries the local node. Exit codes follow LSB."""
 
 import argparse
 import contextlib
@@ -7,6 +7,7 @@ import select
 import shutil
 import subprocess
 import sys
+import textwrap
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -14,61 +15,86 @@ from typing import TextIO, TypeVar
 
 import msgspec
 
-from heartbeat import arbiter_command, by_systemd
-from heartbeat.checks import check_all
+from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
-from heartbeat.config.comparison import worded
 from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync import service
-from heartbeat.corosync.running import RingUnusable
+from heartbeat.config.reload_diff import describe_reload
+from heartbeat.corosync import service_control
+from heartbeat.corosync.runtime_config import RingUnusable
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
-from heartbeat.realtime import starved_ms
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
+from heartbeat.preflight_checks import check_all
+from heartbeat.realtime_scheduling import starved_ms
+from ipc import entry_points
+from ipc.access.permission_denied_reply import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
-from ipc.refusal import NotPermitted
+from ipc.text.integer_parsing import is_number
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 Answer = TypeVar("Answer", Status, Stopped, FilesTaken)
 
 OK, FAILED, INVALID_ARGUMENT, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 2, 3, 4, 6
 NOTHING_TO_RELOAD = 7
-"""What LSB calls "program is not running" for everything but `status`."""
+"""The LSB exit code for "program is not running", for all actions except `status`."""
 INTERRUPTED = 130
 START_S_MAX = 30.0
-"""The time for which the daemon waits for a processor does not count."""
+"""The startup timeout, excluding time that the daemon spends waiting for a CPU."""
 RELOAD_S_MAX = 120.0
-"""For names in ha.cf that are looked up."""
+"""The reload timeout, which allows for slow resolution of the host names in ha.cf."""
 STOP_S_MAX = 45 * 60.0
-"""The supervisor's own bounds end before."""
+"""The stop timeout, which is longer than the supervisor's own timeouts."""
 SHARE_OF_NODE = 27 / 28
-"""Of the time that systemd grants at a shutdown; in the rest, the processes end."""
+"""The fraction of systemd's shutdown timeout that is available for stopping resources. The rest is for exiting."""
 
-TELL_EVERY_S = 5.0
+PROGRESS_INTERVAL_S = 5.0
 CONFIGURATION = ("ha.cf", "authkeys", "haresources")
 BIND_VARIABLE = "PACEKEEPER_BIND"
 KEEP_VARIABLE = "PACEKEEPER_KEEP"
-"""Names more variables that the daemon keeps for agents, with blanks between them."""
+"""The variable that lists, separated by spaces, additional environment variables to pass on to agents."""
 KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OCF_ROOT", "NOTIFY_SOCKET")
-"""What of the caller's environment the daemon keeps, beside PACEKEEPER_*: a service must not depend on a shell."""
+"""The variables that the daemon inherits besides PACEKEEPER_*. Resources must not depend on the caller's shell."""
 
+ACTION_HELP = {
+    "start": "Validate the configuration, start the cluster daemons and join the cluster. "
+    "Corosync is started too if ha.cf selects it.",
+    "stop": "Move this node's resources to other nodes, leave the cluster and stop the daemons. "
+    "Unmanaged resources keep running.",
+    "restart": "Stop and start the node. Nothing is stopped if the configuration is invalid or the restart is unsafe.",
+    "reload": "Apply changes to ha.cf and authkeys without a restart, and list the changes that require one.",
+    "force-reload": "The same as restart, for compatibility with init scripts.",
+    "try-restart": "Restart the node only if it is running.",
+    "status": "Show the membership (view), quorum, the peers reachable on each link, and the state of the daemons.",
+    "check": "Validate ha.cf, authkeys and haresources without changing anything. "
+    "On a running node, also compare ha.cf with the other nodes.",
+    "arbiter": "Run the tiebreaker for a two-node cluster. Use a third machine that has a copy of authkeys.",
+    "after-exit": "Stop any resources left running after all cluster processes were killed. systemd runs this action.",
+}
+EXIT_HELP = {
+    str(OK): "Success.",
+    str(FAILED): "The action failed.",
+    str(INVALID_ARGUMENT): "An argument is invalid.",
+    str(NOT_RUNNING): "The node is not running (status).",
+    str(NO_PERMISSION): "Permission denied.",
+    str(NOT_CONFIGURED): "The configuration is invalid, or the reload was rejected.",
+    str(NOTHING_TO_RELOAD): "The node is not running (reload).",
+}
 BASES = {
     "majority": "majority",
-    "two_node": "half of two, kept since both were together",
+    "two_node": "two-node rule",
     "alone": "started alone",
-    "votequorum": "by Corosync's count",
+    "votequorum": "decided by Corosync",
     "none": "no basis",
 }
 
 
 class _NotPermitted(Exception):
-    """The daemon refuses what this user asks; the text says why."""
+    """The daemon denied this user's request. The message gives the reason."""
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Entry point of the console command."""
+    """Run the `heartbeat` command and return its exit code."""
     options = _parser().parse_args(arguments)
     directories = _directories(options)
     actions: dict[str, Callable[[argparse.Namespace, NodeDirectories], int]] = {
@@ -85,30 +111,34 @@ def main(arguments: list[str] | None = None) -> int:
     }
     try:
         asks_here = options.node and options.action not in ("stop", "check", "arbiter")
-        if asks_here and _names_another_node(options, _ask(directories)):
+        if asks_here and _names_another_node(options, _query_status(directories)):
             return INVALID_ARGUMENT
         return actions[options.action](options, directories)
     except _NotPermitted as refused:
-        _complain(f"heartbeat: permission denied: {refused}")
+        _print_error(f"heartbeat: permission denied: {refused}")
         return NO_PERMISSION
     except KeyboardInterrupt:
-        _complain("heartbeat: interrupted; what the node was asked to do goes on, and `heartbeat status` shows it")
+        _print_error("heartbeat: interrupted; the requested action continues. Run 'heartbeat status' to check it")
         return INTERRUPTED
 
 
 def _names_another_node(options: argparse.Namespace, running: Status | None) -> bool:
-    """Whether `--node` is not the one that runs here; that is told."""
+    """Print an error and return True if `--node` differs from the name of the running local node."""
     if running is None or not options.node or running.node.lower() == options.node.lower():
         return False
-    _complain(
-        f"heartbeat: --node {options.node}: the node that runs here is {running.node}, and nothing was done; "
-        "`crm cluster start|stop|restart NODE` reaches others"
+    _print_error(
+        f"heartbeat: --node {options.node}: the local node is {running.node}, so nothing was done; to "
+        "control another node, use 'crm cluster start', 'crm cluster stop' or 'crm cluster restart' "
+        "with its name"
     )
     return True
 
 
 class _Parser(argparse.ArgumentParser):
-    """Writes as everything here does: early versions of Python 3.11 fail where nobody reads the help."""
+    """An argument parser that ignores a closed output pipe.
+
+    In early Python 3.11 releases, the standard parser raises an exception in that case.
+    """
 
     def _print_message(self, message: str, file: object = None) -> None:
         is_asked_for = file is sys.stdout
@@ -117,44 +147,74 @@ class _Parser(argparse.ArgumentParser):
 
 def _parser() -> argparse.ArgumentParser:
     parser = _Parser(
-        prog="heartbeat", description="Start, stop and look at this node of the cluster.", allow_abbrev=False
+        prog="heartbeat",
+        usage="heartbeat ACTION [OPTION...]",
+        description="Start, stop or query the cluster software on this node.\n\nactions:\n" + _help_table(ACTION_HELP),
+        epilog=f"exit status:\n{_help_table(EXIT_HELP)}\n\nFor the configuration file, see 'crm help manual ha-cf'.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
     )
-    actions = ("start", "stop", "restart", "reload", "force-reload", "try-restart", "status", "check", "arbiter")
-    text = (
-        "check: only check ha.cf, authkeys and haresources; reload: take ha.cf and authkeys as they are now; "
-        "arbiter: decide from here between the two nodes of a cluster; "
-        "after-exit: used by systemd to stop the resources of a node whose processes were all killed"
-    )
-    parser.add_argument("action", choices=(*actions, "after-exit"), help=text)
-    parser.add_argument("--foreground", action="store_true", help="with start: run in this process")
+    parser.add_argument("action", choices=tuple(ACTION_HELP), metavar="ACTION", help="one of the actions listed above")
+    parser.add_argument("--foreground", action="store_true", help="with start: run the daemon in the foreground")
     parser.add_argument(
         "-F",
         "--force",
         action="store_true",
         default=os.environ.get(FORCE_VARIABLE) == "1",
-        help=f"with reload or restart: proceed even if it costs membership, quorum or fencing ({FORCE_VARIABLE}=1)",
+        help="with reload or restart: proceed even if this could disconnect a node, lose quorum or cause "
+        f"fencing (same as {FORCE_VARIABLE}=1)",
     )
-    parser.add_argument("--config", type=Path, metavar="DIR", help="ha.cf, authkeys, haresources (/etc/ha.d)")
-    parser.add_argument("--state", type=Path, metavar="DIR", help="what survives a reboot (/var/lib/pacekeeper)")
-    parser.add_argument("--run", type=Path, metavar="DIR", help="sockets and locks (/run/pacekeeper)")
-    parser.add_argument("--log", type=Path, metavar="DIR", help="log files (/var/log/pacekeeper)")
-    parser.add_argument("--node", metavar="NAME", help="this node's name (uname -n)")
+    parser.add_argument(
+        "--config",
+        type=Path,
+        metavar="DIR",
+        help="directory containing ha.cf, authkeys and haresources (default: /etc/ha.d)",
+    )
+    parser.add_argument(
+        "--state",
+        type=Path,
+        metavar="DIR",
+        help="directory for the CIB and other persistent state (default: /var/lib/pacekeeper)",
+    )
+    parser.add_argument(
+        "--run", type=Path, metavar="DIR", help="directory for sockets and lock files (default: /run/pacekeeper)"
+    )
+    parser.add_argument(
+        "--log", type=Path, metavar="DIR", help="directory for log files (default: /var/log/pacekeeper)"
+    )
+    parser.add_argument("--node", metavar="NAME", help="name of the local node (default: the output of 'uname -n')")
     parser.add_argument(
         "--bind",
         metavar="ADDRESS",
         default=os.environ.get(BIND_VARIABLE),
-        help=f"this node's own address on ucast links, where several nodes share a machine ({BIND_VARIABLE})",
+        help="local address for ucast links or the arbiter, needed if several nodes share a machine "
+        f"(default: ${BIND_VARIABLE})",
     )
-    parser.add_argument("--enable", action="store_true", help="with arbiter: have systemd start it, now and at boot")
     parser.add_argument(
-        "--port", type=_port, metavar="PORT", help="with arbiter: the UDP port of ha.cf's udpport (694)"
+        "--enable",
+        action="store_true",
+        help="with the 'arbiter' action: install a systemd unit that starts the arbiter now and at boot",
+    )
+    parser.add_argument(
+        "--port",
+        type=_port,
+        metavar="PORT",
+        help="with arbiter: UDP port to listen on; must match udpport in the cluster's ha.cf (default: 694)",
     )
     return parser
 
 
+def _help_table(rows: dict[str, str]) -> str:
+    width = max(map(len, rows)) + 4
+    return "\n".join(
+        textwrap.fill(text, 79, initial_indent=f"  {name}".ljust(width), subsequent_indent=" " * width)
+        for name, text in rows.items()
+    )
+
+
 def _port(word: str) -> int:
     if not is_number(word) or not 1 <= int(word) <= 65535:
-        raise argparse.ArgumentTypeError(f"{word!r} is no port: expected a number from 1 to 65535")
+        raise argparse.ArgumentTypeError(f"{word!r} is not a valid port: expected a number from 1 to 65535")
     return int(word)
 
 
@@ -162,15 +222,15 @@ def _arbiter(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if options.enable:
         given = {name: getattr(options, name) for name in ("config", "state", "run", "node", "bind", "port")}
         words = [word for name, value in given.items() if value for word in (f"--{name}", str(value))]
-        program = shutil.which(sys.argv[0]) or sys.argv[0]  # a launcher may give the name alone
+        program = shutil.which(sys.argv[0]) or sys.argv[0]  # a launcher may pass only the program name
         return arbiter_command.enable(directories, [str(Path(program).absolute()), "arbiter", *words])
     return arbiter_command.run(directories, _node(options), options.port, options.bind)
 
 
 def _after_exit(_options: argparse.Namespace, directories: NodeDirectories) -> int:
-    from heartbeat.daemon import after_exit  # noqa: PLC0415 - other actions do not need the daemon's modules
+    from heartbeat.daemon import crash_cleanup  # noqa: PLC0415 - other actions do not need the daemon's modules
 
-    return after_exit.run(directories)
+    return crash_cleanup.run(directories)
 
 
 def _directories(options: argparse.Namespace) -> NodeDirectories:
@@ -187,49 +247,52 @@ def _node(options: argparse.Namespace) -> str:
     return str(options.node or os.uname().nodename)
 
 
-def _say(text: str) -> None:
+def _print(text: str) -> None:
     _write(sys.stdout, text + "\n")
 
 
-def _complain(text: str) -> None:
+def _print_error(text: str) -> None:
     _write(sys.stderr, text + "\n")
 
 
 def _write(stream: TextIO | None, text: str) -> None:
-    """What can't be read any more (`heartbeat status | head -1`) changes neither what is done nor the exit code."""
-    if stream is None:  # it was closed from the beginning
+    """Write text to a stream, ignoring write errors.
+
+    A closed pipe, as in `heartbeat status | head -1`, must not abort the command or change its exit code.
+    """
+    if stream is None:  # the process was started with this stream closed
         return
     try:
         stream.write(text)
         stream.flush()
     except OSError as error:
         null = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(null, stream.fileno())  # for what comes, and for what the interpreter still has to write at its end
+        os.dup2(null, stream.fileno())  # discard later output, including the interpreter's final flush
         os.close(null)
         if stream is sys.stdout and not isinstance(error, BrokenPipeError):
-            _complain(f"heartbeat: standard output can't be written: {error.strerror}")
+            _print_error(f"heartbeat: cannot write to standard output: {error.strerror}")
 
 
 # start
 
 
 def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    running = _ask(directories)
+    running = _query_status(directories)
     if running is not None:
-        _say(f"heartbeat is running already on {running.node} (pid {running.pid})")
+        _print(f"heartbeat is already running on {running.node} (pid {running.pid})")
         return OK
     if not hasattr(os, "pidfd_open"):
-        _complain(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
+        _print_error(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
         return FAILED
     result = _check(options, directories, quiet=True)
     if result != OK:
-        _complain("heartbeat: nothing was started")
+        _print_error("heartbeat: nothing was started")
         return result
     try:
         for directory, mode in ((directories.state, 0o750), (directories.run, 0o755), (directories.log, 0o755)):
             make_directory(directory, mode)
     except OSError as error:
-        _complain(f"heartbeat: {error.filename}: cannot be made: {error.strerror}")
+        _print_error(f"heartbeat: cannot create {error.filename}: {error.strerror}")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
     if (result := _start_corosync(options, directories)) != OK:
         return result
@@ -237,51 +300,51 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if options.foreground:
         os.chdir("/")
         os.execve(command[0], command, environment)
-    if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)):
+    if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)):
         return _start_by_systemd(directories)
     return _start_in_background(command, environment, directories)
 
 
 def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Where it is the engine."""
+    """Start Corosync if ha.cf selects it as the cluster stack. Return an exit code."""
     config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
     try:
         if config is not None and config.engine == "corosync":
-            service.start_for(_node(options))
+            service_control.start_for(_node(options))
     except (OSError, RingUnusable) as error:
-        _complain(f"heartbeat: {error}\nheartbeat: nothing was started")
+        _print_error(f"heartbeat: {error}\nheartbeat: nothing was started")
         return NOT_CONFIGURED if isinstance(error, RingUnusable) else FAILED
     return OK
 
 
 def _start_by_systemd(directories: NodeDirectories) -> int:
-    if reason := by_systemd.order("start", by_systemd.UNIT):
-        _complain(f"heartbeat: {reason}")
+    if reason := systemd_unit.run_systemctl("start", systemd_unit.UNIT):
+        _print_error(f"heartbeat: {reason}")
         return FAILED
-    running = _ask(directories)
-    _say(f"heartbeat is started on {running.node} (pid {running.pid})" if running else "heartbeat is started")
+    running = _query_status(directories)
+    _print(f"heartbeat is started on {running.node} (pid {running.pid})" if running else "heartbeat is started")
     return OK
 
 
 def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: bool = False) -> int:
-    """Print what is wrong or not used in the three files."""
+    """Validate the configuration files, print errors and warnings, and return an exit code."""
     checked = check_all(directories, _node(options))
     for line in checked.lines:
-        _complain(line)
+        _print_error(line)
     if checked.config is None:
         files = [*(directories.config / name for name in CONFIGURATION), directories.cib / "cib.xml"]
-        hidden = [path for path in files if _is_hidden(path)]
+        hidden = [path for path in files if _read_denied(path)]
         return NO_PERMISSION if hidden else NOT_CONFIGURED
     if not quiet:
         whose = (
             "for engine corosync" if checked.config.engine == "corosync" else f"of {len(checked.config.nodes)} nodes"
         )
-        _say(f"{directories.config}: the configuration {whose} can be used")
+        _print(f"{directories.config}: the configuration {whose} is valid")
     return OK
 
 
-def _is_hidden(path: Path) -> bool:
-    """Whether it is this user who can't read a file; the file itself may be right."""
+def _read_denied(path: Path) -> bool:
+    """Return whether the current user lacks permission to read the file."""
     try:
         path.open("rb").close()
     except OSError as error:
@@ -290,7 +353,7 @@ def _is_hidden(path: Path) -> bool:
 
 
 def _daemon(options: argparse.Namespace, directories: NodeDirectories) -> tuple[list[str], dict[str, str]]:
-    command, environment = module_command("heartbeat")
+    command, environment = module_command(entry_points.HEARTBEAT)
     command = [*command, "--node", _node(options)]
     if options.bind:
         command += ["--bind", options.bind]
@@ -320,18 +383,20 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
         if code is not None:
             said = daemon.stderr.read().decode(errors="replace").rstrip()
             if said:
-                _complain(said)
-            _complain(f"heartbeat: it ended at once (exit code {code})" + ("" if said else "; its log says why"))
+                _print_error(said)
+            _print_error(
+                f"heartbeat: the daemon exited during startup (exit code {code})" + ("" if said else "; see its log")
+            )
             return code if code in (FAILED, NOT_CONFIGURED) else FAILED
-        running = _ask(directories)
+        running = _query_status(directories)
         if running is not None and running.pid == daemon.pid:
-            _say(f"heartbeat is started on {running.node} (pid {running.pid})")
-            daemon.returncode = 0  # it goes on without us: nobody is to wait for it
+            _print(f"heartbeat is started on {running.node} (pid {running.pid})")
+            daemon.returncode = 0  # the daemon outlives this command, so Popen must not wait for it
             return OK
         time.sleep(0.02)
     daemon.kill()
     daemon.communicate()
-    _complain(f"heartbeat: it did not answer within {START_S_MAX:g} s and was killed; see its log")
+    _print_error(f"heartbeat: the daemon did not respond within {START_S_MAX:g} s and was killed; see its log")
     return FAILED
 
 
@@ -342,59 +407,59 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
     try:
         connection = BlockingConnection(directories.heartbeat_socket, timeout_s=None)
     except DaemonUnreachable:
-        if _may_not_ask(directories):
-            _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
+        if _socket_access_denied(directories):
+            _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        _say("heartbeat is not running")
+        _print("heartbeat is not running")
         return OK
     with connection:
-        running = _ask(directories)
+        running = _query_status(directories)
         if _names_another_node(options, running):
             return INVALID_ARGUMENT
         unit = _unit_of(running)
         is_for_systemd = unit is not None and unit.control_pid == os.getpid()
-        # Only with the connection made: it must not be the next node that is told to stop.
-        if restarts_unit and (reason := by_systemd.order("--no-block", "restart", by_systemd.UNIT)):
-            _complain(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
+        # Restart the unit only after connecting. Otherwise the stop request could reach the new daemon.
+        if restarts_unit and (reason := systemd_unit.run_systemctl("--no-block", "restart", systemd_unit.UNIT)):
+            _print_error(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
             return FAILED
-        _tell(connection, StopNode("heartbeat stop"))
+        _send_request(connection, StopNode("heartbeat stop"))
         stopped = _wait_for_end(connection, directories, unit.stop_s_max if unit and is_for_systemd else 0)
         if stopped is None:
-            _complain(f"heartbeat: the node did not stop within {STOP_S_MAX / 60:g} minutes")
+            _print_error(f"heartbeat: the node did not stop within {STOP_S_MAX / 60:g} minutes")
             return FAILED
     if running is not None and not _wait_for_exit(running.pid):
-        _complain(f"heartbeat: process {running.pid} does not end")
+        _print_error(f"heartbeat: the daemon (pid {running.pid}) did not exit")
         return FAILED
     if unit is not None and not is_for_systemd:
-        # A start that came before systemd has noticed the end would be taken for done.
-        by_systemd.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
-    _say(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
+        # systemd would ignore a start that is requested before it has noticed the exit.
+        systemd_unit.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
+    _print(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
     if stopped.left_running:
-        _say(f"left running, because they are not managed now: {', '.join(stopped.left_running)}")
+        _print(f"resources left running, because they are not managed now: {', '.join(stopped.left_running)}")
     return OK
 
 
-def _unit_of(running: Status | None) -> by_systemd.Unit | None:
-    """None: it is not systemd that runs this node."""
-    unit = by_systemd.look()
+def _unit_of(running: Status | None) -> systemd_unit.Unit | None:
+    """Return the state of the daemon's systemd unit, or None if systemd did not start the daemon."""
+    unit = systemd_unit.query_unit()
     return unit if running is not None and unit.main_pid == running.pid else None
 
 
 def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, granted_s: float) -> Stopped | None:
-    """The daemon closes the connection when it ends; what it waits for is told now and then. None: it did not end.
+    """Wait for the daemon to exit, printing its progress periodically. Return None on timeout.
 
-    `granted_s`: how long systemd waits for this command; 0: it does not count.
+    `granted_s` is systemd's timeout for this command, or 0 if none applies.
     """
     begun = time.monotonic()
     last, is_bound = Stopped(()), False
     while is_bound or time.monotonic() - begun < max(STOP_S_MAX, granted_s):
         if granted_s and not is_bound:
-            is_bound = _ends_with_machine(directories, granted_s)
-        ready, _, _ = select.select([connection], [], [], TELL_EVERY_S)
+            is_bound = _extend_stop_timeout(directories, granted_s)
+        ready, _, _ = select.select([connection], [], [], PROGRESS_INTERVAL_S)
         if not ready:
-            status = _ask(directories)
+            status = _query_status(directories)
             what = ", ".join(f"{name} {state}" for name, state in status.processes) if status is not None else "ending"
-            _say(f"stopping for {time.monotonic() - begun:.0f} s: {what}")
+            _print(f"stopping for {time.monotonic() - begun:.0f} s: {what}")
             continue
         try:
             last = _permitted(msgspec.msgpack.decode(connection.receive(), type=Stopped | NotPermitted))
@@ -403,17 +468,20 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, 
     return None
 
 
-def _ends_with_machine(directories: NodeDirectories, granted_s: float) -> bool:
-    """Let systemd's time begin anew. Where the machine goes down, that is the last time, and the node is told so."""
-    by_systemd.ask_for_time(granted_s)
-    if not by_systemd.machine_goes_down():
+def _extend_stop_timeout(directories: NodeDirectories, granted_s: float) -> bool:
+    """Ask systemd for `granted_s` more seconds to stop the node, and return whether the whole machine is shutting down.
+
+    During a system shutdown this is the last extension, so also send the heartbeat daemon a deadline for stopping.
+    """
+    systemd_unit.extend_timeout(granted_s)
+    if not systemd_unit.is_shutting_down():
         return False
     within_ms = round(granted_s * 1000 * SHARE_OF_NODE)
     with (
         contextlib.suppress(DaemonUnreachable, TimeoutError),
         BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection,
     ):
-        _tell(connection, StopNode("the machine goes down", within_ms))
+        _send_request(connection, StopNode("system shutdown", within_ms))
     return True
 
 
@@ -430,70 +498,76 @@ def _wait_for_exit(pid: int) -> bool:
 
 
 def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Check first: a node that could not start again is not stopped."""
+    """Restart the node. Validate the configuration first, to avoid stopping a node that could not start again."""
     result = _check(options, directories, quiet=True)
     if result == OK and not options.force:
         result = _check_restart(directories)
     if result != OK:
-        _complain("heartbeat: nothing was stopped")
+        _print_error("heartbeat: nothing was stopped")
         return result
-    if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)) and _unit_of(_ask(directories)):
-        # One job of systemd's: it goes on where this command ends, as with a login over an address that moves away.
+    if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)) and _unit_of(
+        _query_status(directories)
+    ):
+        # Use a single systemd job. It continues if this command dies, for example in an SSH session to a virtual IP
+        # that moves away.
         return _stop(options, directories, restarts_unit=True) or _wait_for_start(directories)
     return _stop(options, directories) or _start(options, directories)
 
 
 def _check_restart(directories: NodeDirectories) -> int:
-    """Print the risks of a restart. A node that does not answer may be restarted, since that may repair it."""
+    """Check whether this node can be restarted safely, print any risks, and return an exit code.
+
+    If the node does not answer the check, allow the restart with a warning, because restarting may repair it.
+    """
     try:
         risks = restart_risks(directories)
     except QueryFailed as error:
-        _complain(f"heartbeat: warning: could not check whether the restart is safe: {error}")
+        _print_error(f"heartbeat: warning: could not check whether the restart is safe: {error}")
         return OK
     if not risks:
         return OK
     for line in (*risks, "to restart anyway, run 'heartbeat restart -F'"):
-        _complain(f"heartbeat: {line}")
+        _print_error(f"heartbeat: {line}")
     return FAILED
 
 
 def _wait_for_start(directories: NodeDirectories) -> int:
-    by_systemd.wait_while(lambda unit: bool(unit.job))
-    running = _ask(directories)
+    systemd_unit.wait_while(lambda unit: bool(unit.job))
+    running = _query_status(directories)
     if running is None:
-        _complain(f"heartbeat: it was not started again: 'systemctl status {by_systemd.UNIT}' says why")
+        _print_error(f"heartbeat: the daemon did not restart; run 'systemctl status {systemd_unit.UNIT}' for details")
         return FAILED
-    _say(f"heartbeat is started on {running.node} (pid {running.pid})")
+    _print(f"heartbeat is started on {running.node} (pid {running.pid})")
     return OK
 
 
 def _try_restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    return OK if _ask(directories) is None else _restart(options, directories)
+    return OK if _query_status(directories) is None else _restart(options, directories)
 
 
 # reload
 
 
 def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Have the running node take what ha.cf and authkeys say now."""
+    """Ask the running daemon to reload ha.cf and authkeys."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=RELOAD_S_MAX) as connection:
-            _tell(connection, TakeFiles(force=options.force))
+            _send_request(connection, TakeFiles(force=options.force))
             taken = _permitted(msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted))
     except TimeoutError:
-        _complain(f"heartbeat: it did not answer within {RELOAD_S_MAX:g} s; its log will say what came of it")
+        _print_error(f"heartbeat: the daemon did not respond within {RELOAD_S_MAX:g} s; see its log for the result")
         return FAILED
     except DaemonUnreachable:
-        if _may_not_ask(directories):
-            _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
+        if _socket_access_denied(directories):
+            _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        if _ask(directories) is not None:
-            _complain("heartbeat: the running version can't do that; `heartbeat restart` takes the files")
+        if _query_status(directories) is not None:
+            _print_error("heartbeat: the running version does not support reload; run 'heartbeat restart' instead")
             return FAILED
-        _complain(f"heartbeat is not running on {_node(options)}")
+        _print_error(f"heartbeat is not running on {_node(options)}")
         return NOTHING_TO_RELOAD
-    for line in worded(taken):
-        (_say if taken.ok else _complain)(line)
+    for line in describe_reload(taken):
+        (_print if taken.ok else _print_error)(line)
     return OK if taken.ok else NOT_CONFIGURED
 
 
@@ -501,31 +575,31 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _status(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    status = _ask(directories)
+    status = _query_status(directories)
     if status is None:
-        if _may_not_ask(directories):
-            _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
+        if _socket_access_denied(directories):
+            _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        _say(f"heartbeat is not running on {_node(options)}")
+        _print(f"heartbeat is not running on {_node(options)}")
         return NOT_RUNNING
     for line in render_status(status):
-        _say(line)
+        _print(line)
     return OK
 
 
 def render_status(status: Status) -> list[str]:
-    """One screen for people."""
+    """Return the lines that `heartbeat status` prints."""
     lines = [f"heartbeat is {status.state} on {status.node} (pid {status.pid}, generation {status.generation})"]
     if status.view is None:
-        lines.append("view: none; this node is not in the cluster (yet)")
+        lines.append("view: none; this node is not currently a cluster member")
     else:
-        # The DC, as in `crm cluster status`; who leads a change of the view is nobody's concern.
+        # Mark the DC, as `crm cluster status` does. The view's coordinator is irrelevant to users.
         names = [name + (" (coordinator)" if name == status.dc else "") for name in status.view.names]
         lines.append(f"view {status.view.number}: {', '.join(names)}")
         lines.append(f"quorum: {_describe_quorum(status.quorum)}")
     for link in status.links:
-        lines += [_describe_link(link), *_describe_narrow(link)]
-    lines += [f"refuses what {each.address} sends: {each.reason}" for each in status.refused]
+        lines += [_describe_link(link), *_describe_mtu_problems(link)]
+    lines += [f"rejecting packets from {each.address}: {each.reason}" for each in status.refused]
     lines += [f"{name}: {state}" for name, state in status.processes]
     return lines
 
@@ -536,13 +610,13 @@ def _describe_link(link: LinkStatus) -> str:
     return f"link {link.name}: hears {', '.join(link.peers_heard) or 'nobody'}"
 
 
-def _describe_narrow(link: LinkStatus) -> list[str]:
+def _describe_mtu_problems(link: LinkStatus) -> list[str]:
     peers: dict[tuple[int, int], list[str]] = {}
     for path in link.narrow:
         peers.setdefault((path.lost, path.passes), []).append(path.peer)
     return [
-        f"link {link.name}: packets of {lost} bytes do not get through to or from {', '.join(names)}, "
-        f"those of {passes} do"
+        f"link {link.name}: MTU problem on the path to or from {', '.join(names)}: packets of {lost} "
+        f"bytes are dropped, but packets of {passes} bytes arrive"
         for (lost, passes), names in peers.items()
     ]
 
@@ -555,18 +629,21 @@ def _describe_quorum(quorum: Quorum) -> str:
     return f"yes ({BASES[quorum.basis]}, {votes}{writes})"
 
 
-def _ask(directories: NodeDirectories) -> Status | None:
-    """The daemon's own word, None when it does not answer."""
+def _query_status(directories: NodeDirectories) -> Status | None:
+    """Return the daemon's status, or None if it does not respond."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
-            _tell(connection, StatusQuery())
+            _send_request(connection, StatusQuery())
             return _permitted(msgspec.msgpack.decode(connection.receive(), type=Status | NotPermitted))
     except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
         return None
 
 
-def _tell(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
-    """Who is sent away at once may be so before he has said anything: the reason can be read all the same."""
+def _send_request(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
+    """Send a request to the heartbeat daemon, ignoring the error if the daemon has already closed the connection.
+
+    That happens when it rejects a client. The caller can still read the rejection message afterwards.
+    """
     with contextlib.suppress(DaemonUnreachable):
         connection.send(msgspec.msgpack.encode(message))
 
@@ -577,11 +654,11 @@ def _permitted(answer: Answer | NotPermitted) -> Answer:
     return answer
 
 
-def _may_not_ask(directories: NodeDirectories) -> bool:
+def _socket_access_denied(directories: NodeDirectories) -> bool:
     path = directories.heartbeat_socket
     try:
         return path.exists() and not os.access(path, os.R_OK | os.W_OK)
-    except PermissionError:  # its directory
+    except PermissionError:  # the run directory is inaccessible
         return True
 
 

@@ -1,15 +1,18 @@
-"""The process that speaks when the messaging process of its node has died: `last_words.py SOCKET LOCK`.
+"""The crash announcer: a helper process that notifies the other nodes if the local heartbeat daemon dies.
 
-Without fencing the others would start at once what still runs here. This node's executor and controller are stopping
-it, but have no voice. So heartbeat keeps this small process beside it, which waits for the end of their connection. A
-goodbye on it ends this one silently. Without one it tells the others that the node is being emptied, again and again,
-until the executor has ended, and then whether anything is left.
+Without fencing, the other nodes would start resources that are still running here. The local executor is stopping them
+but cannot reach the peers. This process waits for its connection to the daemon to close. Unless it was dismissed first,
+it repeatedly announces that the node is draining until the executor exits, and then reports whether all resources
+stopped.
 
-If the executor has died too, this process starts another one to run the stops. If this process is killed as well,
-`heartbeat.daemon.after_exit` takes over from the saved plan.
+If the executor has died too, this process starts another one to run the stops. If this process is also killed,
+`heartbeat.daemon.crash_cleanup` continues from the saved plan.
 
-No other heartbeat begins a life on this node, and no other executor is started, while this process holds its lock: so
-what it says is of the life that ended, and nobody's but this life's executor can hold the executor's.
+While this process holds its lock, a new daemon starts neither an incarnation nor an executor. The announcements and the
+executor's lock therefore always refer to the crashed incarnation.
+
+Usage: `last_words.py SOCKET_FD`. The file name must not change, because a running daemon of an earlier release starts
+it by path.
 """
 
 import contextlib
@@ -21,41 +24,50 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
+from heartbeat.crash_announcement_plan import DISMISSAL, QUICK_MS, CrashAnnouncementPlan, pauses_ms
+from heartbeat.daemon.crash_plan_file import SavedPlan, discard_plan, save_plan
 from heartbeat.daemon.orphaned_resources import POLL_MS, OrphanedResources
-from heartbeat.daemon.saved_plan import SavedPlan, discard_plan, save_plan
-from heartbeat.last_words_plan import DISMISSAL, QUICK_MS, LastWordsPlan, pauses_ms
 from heartbeat.network.interfaces import SocketAddress, socket_address
-from heartbeat.network.link_sender import open_way
+from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
-from heartbeat.realtime import become_realtime, boot_clock
-from ipc.directories import NodeDirectories
-from ipc.note import Level, Note, render
-from ipc.output import follow_rotation
+from heartbeat.realtime_scheduling import become_realtime, boot_clock
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Level, Note, render
+from ipc.log.rotation import follow_rotation
 
-Voice = Callable[[bytes], None]
-"""Says a word otherwise than on the plan's links."""
+Transport = Callable[[bytes], None]
+"""A function that sends an announcement by another transport than the plan's links."""
 
 
-def main(arguments: list[str], voice: Voice | None = None) -> None:
-    """Wait for the end of the messaging process; then say what is to be said. The lock is held until this one ends."""
+def main(arguments: list[str], voice: Transport | None = None) -> None:
+    """Wait for the heartbeat daemon to exit. If it crashed, notify the other nodes."""
     follow_rotation()
     directories = NodeDirectories.from_environment()
 
-    def save(plan: LastWordsPlan) -> None:
+    def save(plan: CrashAnnouncementPlan) -> None:
         try:
             save_plan(directories.run, SavedPlan(plan, dict(os.environb), on_corosync=voice is not None))
         except OSError as error:
-            text = f"Cannot write to {directories.run}: {error.strerror}. `heartbeat after-exit` will not work"
+            text = (
+                f"Cannot write to {directories.run}: {error.strerror}. `heartbeat after-exit` will be unable "
+                "to stop resources if all cluster processes are killed"
+            )
             _log(plan.node, Note("warning", "last_words.not_saved", text))
 
     with socket.socket(fileno=int(arguments[0])) as connection:
         plan = await_end(connection, save)
     if plan is not None:
-        Speaker(plan, directories, voice).speak()
+        CrashAnnouncer(plan, directories, voice).announce()
 
 
-def await_end(connection: socket.socket, on_plan: Callable[[LastWordsPlan], None]) -> LastWordsPlan | None:
-    """Return the last plan of a process that died, or None if it exited cleanly or sent no plan."""
+def await_end(
+    connection: socket.socket, on_plan: Callable[[CrashAnnouncementPlan], None]
+) -> CrashAnnouncementPlan | None:
+    """Wait for the heartbeat daemon to exit.
+
+    If it crashed, return the crash notices that it had prepared in advance for its peers. Return None if it exited
+    cleanly or had prepared none.
+    """
     newest = None
     while True:
         message, descriptors, _, _ = socket.recv_fds(connection, 64, 1)
@@ -66,14 +78,19 @@ def await_end(connection: socket.socket, on_plan: Callable[[LastWordsPlan], None
         for descriptor in descriptors:
             with open(descriptor, "rb") as file:
                 file.seek(0)
-                newest = msgspec.msgpack.decode(file.read(), type=LastWordsPlan)
+                newest = msgspec.msgpack.decode(file.read(), type=CrashAnnouncementPlan)
             on_plan(newest)
 
 
-class Speaker:
-    """Sends each word once, in order: a second time it would be taken for a replay."""
+class CrashAnnouncer:
+    """Sends, in order, the messages that the heartbeat daemon prepared to notify its peers of a crash.
 
-    def __init__(self, plan: LastWordsPlan, directories: NodeDirectories, voice: Voice | None = None) -> None:
+    Each is sent once, because peers reject replays.
+    """
+
+    def __init__(
+        self, plan: CrashAnnouncementPlan, directories: NodeDirectories, voice: Transport | None = None
+    ) -> None:
         self._voice = voice
         self._plan = plan
         self._run = directories.run
@@ -82,32 +99,43 @@ class Speaker:
         if plan.priority is not None:
             become_realtime(plan.priority)
         for way in plan.ways:
-            with contextlib.suppress(OSError):  # a device that is gone; the others hear it on another link
+            with contextlib.suppress(OSError):  # the interface is gone; use the other links
                 targets = [socket_address(*target, way.device) for target in way.targets]
-                self._sockets.append((open_way(way), targets))
+                self._sockets.append((open_send_socket(way), targets))
 
-    def speak(self) -> bool:
-        """Report to the peers until the stops have ended. Return whether all resources are stopped."""
-        self._note("warning", "last_words.begin", "heartbeat died: the others are told that this node is being emptied")
+    def announce(self) -> bool:
+        """Keep telling the peers that this node is stopping its resources after a crash, then send them the outcome.
+
+        Return whether all resources are stopped.
+        """
+        self._note(
+            "warning",
+            "last_words.begin",
+            "heartbeat died; notifying the other nodes that this node is stopping its resources",
+        )
         remains: Remains = "emptying"
         for number, pause_ms in enumerate(pauses_ms()):
-            if number < len(self._plan.emptying):  # there are no words if a peer would not understand them
+            if number < len(self._plan.emptying):  # the list is empty if a peer runs an older version
                 self._send(self._plan.emptying[number])
             remains = self._wait(pause_ms)
             if remains != "emptying":
                 break
         if remains == "empty":
-            self._note("notice", "last_words.empty", "Nothing runs here any more: the others are told so")
+            self._note(
+                "notice", "last_words.empty", "All resources on this node have stopped; notifying the other nodes"
+            )
             self._repeat(self._plan.empty)
         else:
-            text = "Not everything here could be stopped: the others start it all the same, unless they fence this node"
+            text = "Some resources could not be stopped. Without fencing, the other nodes will start them anyway"
             self._note("critical", "last_words.failed", text)
             self._repeat(self._plan.failed)
         discard_plan(self._run)
         return remains == "empty"
 
     def _wait(self, pause_ms: int) -> Remains:
-        """What is left, as soon as that is certain, at the latest after the pause."""
+        """Wait up to `pause_ms` for this node's resources to stop after a daemon crash, and return how far the stopping
+        has got.
+        """
         until = boot_clock() + pause_ms
         while (remains := self._resources.poll()) == "emptying" and (left := until - boot_clock()) > 0:
             time.sleep(min(left, POLL_MS) / 1000)

@@ -1,4 +1,4 @@
-"""What heartbeat and crmd tell each other over the heartbeat socket (after `ipc.supervision.Attach`)."""
+"""The messages that the heartbeat daemon exchanges with the controller and with tools over its Unix socket."""
 
 from collections.abc import Iterable
 from typing import Literal
@@ -7,33 +7,43 @@ import msgspec
 
 from heartbeat.file_changes import FilesTaken, NarrowPath, RefusedSender, TakeFiles
 from ipc.supervision import Attach, SupervisorToChild
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 Engine = Literal["heartbeat", "corosync"]
-"""What is below the views: datagrams of our own, or a Corosync that runs beside this process."""
+"""The cluster stack: the native protocol or Corosync."""
 
 QuorumBasis = Literal["majority", "two_node", "alone", "votequorum", "none"]
-"""Why a view is quorate: a majority of all votes; half of two votes, kept because this node was in a quorate view
-with the other since it started; a node that started alone, after initdead; Corosync's word for fewer than a majority
-of more than two nodes; or not at all."""
+"""The reason why a view has quorum.
+
+- majority: it has more than half of all votes.
+- two_node: it has one of two votes, and this node has shared a quorate view with its peer since it started.
+- alone: one of two nodes started alone and waited for initdead.
+- votequorum: Corosync granted quorum without a majority, in a cluster of more than two nodes.
+- none: the view has no quorum.
+"""
 
 PeerState = Literal["up", "restarting", "emptying", "gone"]
-"""What a node says of its crmd: it runs; it died and is started again; it counts as gone, and what runs here is being
-stopped, because nothing fences; it counts as gone."""
+"""The state of a node's controller: running, restarting, failed and draining the node, or failed.
+
+A node drains only if fencing is disabled.
+"""
 
 Deaf = tuple[str, str]
-"""A node, and one that it does not hear."""
+"""A (receiver, sender) pair in which the receiver gets no heartbeats from the sender."""
 
 
 class Member(msgspec.Struct, frozen=True, order=True, gc=False, cache_hash=True):
-    """One life of a node's messaging layer: a restart, or a pause longer than deadtime, makes a new generation."""
+    """One run (incarnation) of a node, identified by the node's name and a generation number.
+
+    A restart or a long pause of the heartbeat daemon increases the generation.
+    """
 
     name: str
     generation: int
 
 
 class View(msgspec.Struct, frozen=True):
-    """An agreed membership. Numbers only grow, over cold starts too; members are sorted by name."""
+    """An agreed membership. View numbers always increase, even across restarts. Members are sorted by name."""
 
     number: int
     coordinator: str
@@ -46,7 +56,7 @@ class View(msgspec.Struct, frozen=True):
 
 
 class Quorum(msgspec.Struct, frozen=True):
-    """What the votes of the view are worth."""
+    """The quorum state of a cluster membership."""
 
     quorate: bool
     basis: QuorumBasis
@@ -55,9 +65,9 @@ class Quorum(msgspec.Struct, frozen=True):
     config_writes: bool
     """Whether configuration may be written without force."""
     undisputed: bool = False
-    """An arbiter has given its vote to this one of two nodes: the other one has no quorum."""
+    """Whether a tiebreaker chose this partition, so that the other partition cannot have quorum."""
     why: str = ""
-    """Without quorum: what is waited for and what a person can do, where there is more to say than the votes."""
+    """An explanation of the missing quorum and what to do about it, if the vote count is not the whole reason."""
     by_device: bool = False
     """A quorum device has chosen this partition, which is not a majority of the nodes. No other one has quorum."""
     history_since: int = 0
@@ -65,7 +75,12 @@ class Quorum(msgspec.Struct, frozen=True):
     lack a change that the other half of the nodes has acknowledged."""
 
     def allows_writes(self, confirmed_in: int) -> bool:
-        """Return whether a CIB that was last confirmed in the given view may be changed without force."""
+        """Return whether this partition may change the configuration without --force.
+
+        Besides quorum that permits writes, this needs a CIB that is known to be recent. `confirmed_in` is the number of
+        the last membership in which a DC confirmed the CIB. If it is lower than `history_since`, the CIB may lack
+        another partition's changes, and the result is False.
+        """
         return self.config_writes and confirmed_in >= self.history_since
 
 
@@ -73,88 +88,101 @@ NO_QUORUM = Quorum(quorate=False, basis="none", votes=0, expected=0, config_writ
 
 
 class ClusterSettings(msgspec.Struct, frozen=True):
-    """What the controller has to know of the messaging layer's times, and how much it is to log."""
+    """The ha.cf settings that the controller needs, such as timeouts and the log level."""
 
     deadtime_ms: int
-    """A node that was silent for so long is lost."""
+    """The silence after which a node is declared lost."""
     crmd_restart_bound_ms: int = 5000
-    """A crmd that died and has not come back in this time is gone."""
+    """The time within which a crashed controller must restart before it is reported as gone."""
     stop_grace_ms: int = 0
-    """Without fencing: how long what a lost node ran is left alone after deadtime, so that it can be stopped there."""
+    """Without fencing, the extra time after deadtime that a lost node gets to stop its resources."""
     arbiter: str = ""
-    """The third machine that decides between two nodes; empty: there is none."""
+    """The name of the two-node cluster's arbiter, or an empty string."""
     debug: int = 0
-    """0: notices and worse; 1: what happens; 2: everything."""
+    """The log level: 0 for notices and above, 1 to add informational messages, 2 to add debug messages."""
     engine: Engine = "heartbeat"
     node_ids: tuple[tuple[str, int], ...] = ()
-    """Each node's name with its id in Corosync's list; empty on the other engine."""
+    """The (name, Corosync ID) pair of each node. Empty with the native stack."""
 
 
 # heartbeat -> crmd
 
 
 class Welcome(msgspec.Struct, frozen=True, tag=True):
-    """First message after Attach: who we are and where things stand."""
+    """The first message to a newly attached controller, with the node's identity and the complete membership state."""
 
     node: str
     generation: int
     nodes: tuple[str, ...]
-    """The nodes that have a vote: those that were committed last, else those that are configured."""
+    """The voters: the last committed list, or the configured nodes if none was committed."""
     settings: ClusterSettings
     view: View | None
     quorum: Quorum
     peers: tuple[tuple[str, PeerState], ...]
-    """State of the peers' crmd, as far as known."""
+    """The last known state of each peer's controller."""
     down: tuple[str, ...] = ()
-    """Nodes outside the view that are known to run nothing: they said goodbye, or an earlier crmd said KnownDown."""
+    """The nodes outside the view that run no resources, because they left cleanly or were reported by `KnownDown`."""
     emptying: tuple[str, ...] = ()
-    """As NodesEmptying says it."""
+    """The nodes that are stopping their resources after a crash; see `NodesEmptying`."""
     takes_files: bool = False
-    """TakeFiles is understood."""
+    """Whether the daemon supports `TakeFiles`."""
     lost: tuple[str, ...] = ()
-    """Nodes outside the view of which nobody knows what they run."""
+    """The nodes outside the view that may still be running resources."""
     lost_at: Milliseconds = Milliseconds(0)
-    """When the last of them was lost."""
+    """The time of the most recent loss of a node in `lost`."""
     stop_failed: tuple[str, ...] = ()
     """Lost nodes that reported that they could not stop all their resources."""
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
-    """A new view holds from now on. `left` said goodbye in good order, `lost` did not."""
+    """A new cluster membership (view) is in effect. The nodes in `left` left cleanly, and those in `lost` did not."""
 
     view: View
     quorum: Quorum
     left: tuple[str, ...]
     lost: tuple[str, ...]
     detected_at: Milliseconds
-    """When this node's detector expired for the first of `lost` (0: none lost)."""
+    """The time at which the failure detector first reported a node in `lost`, or 0 if none was lost."""
     deaf: tuple[Deaf, ...] = ()
-    """Of those that are lost although this node still hears them: who did not hear whom."""
+    """The failed (receiver, sender) paths that explain the loss of nodes that this node can still reach."""
 
 
 def unheard(node: str, deaf: Iterable[Deaf]) -> str:
-    """Why a node was lost that others heard to the end: `n3 did not hear n1`. Empty: nothing of that kind is known."""
+    """Describe which nodes stopped receiving heartbeats from a lost node, or the reverse, as in "a received no
+    heartbeats from b".
+
+    Return "" if no such failure is known.
+    """
     speakers: dict[str, set[str]] = {}
     for listener, speaker in deaf:
         if node in (listener, speaker):
             speakers.setdefault(listener, set()).add(speaker)
-    return ", ".join(f"{name} did not hear {' and '.join(sorted(speakers[name]))}" for name in sorted(speakers))
+    return ", ".join(
+        f"{name} received no heartbeats from {' and '.join(sorted(speakers[name]))}" for name in sorted(speakers)
+    )
 
 
 class ViewLost(msgspec.Struct, frozen=True, tag=True):
-    """This node is in no view (it was paused, or is coming up again): order nothing, send nothing."""
+    """This node is no longer a cluster member, for example after its daemon stalled.
+
+    The controller must not act or send messages.
+    """
 
     reason: str
 
 
 class QuorumChanged(msgspec.Struct, frozen=True, tag=True):
-    """Same view, other quorum (initdead passed for a node that started alone, or the node list changed)."""
+    """Quorum changed without a membership change, for example because initdead expired or the node list changed."""
 
     quorum: Quorum
 
 
 class Delivered(msgspec.Struct, frozen=True, tag=True):
-    """A message of another member's crmd, in that member's order, within the view it was sent in."""
+    """A message from another member's controller.
+
+    Messages arrive in the order in which they were sent, and only while the membership is the same as when they were
+    sent.
+    """
 
     sender: Member
     view: int
@@ -162,29 +190,30 @@ class Delivered(msgspec.Struct, frozen=True, tag=True):
 
 
 class PeerProcess(msgspec.Struct, frozen=True, tag=True):
-    """The state of a view member's crmd changed."""
+    """The state of the crmd process on another cluster member has changed."""
 
     node: str
     state: PeerState
 
 
 class SettingsChanged(msgspec.Struct, frozen=True, tag=True):
-    """The node goes on with other times."""
+    """The node's timeouts or other cluster settings have changed."""
 
     settings: ClusterSettings
 
 
 class LongPause(msgspec.Struct, frozen=True, tag=True):
-    """The messaging layer stood still for more than half of deadtime. `text` says so to people."""
+    """The heartbeat daemon was paused for more than half of deadtime. `text` is the warning for the administrator."""
 
     text: str
 
 
 class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
-    """The nodes whose messaging process died while what they ran is still being stopped; said at each change.
+    """Tells the controller which nodes are still stopping their resources after their heartbeat daemon died.
 
-    Where nothing fences, nothing is to be started before this is empty. It is said before the view without them, and
-    never for longer than they are heard to say it.
+    It is sent whenever the list changes. In a cluster without fencing, no resource may start until the list is empty. A
+    node is added before it drops out of the membership, and is removed when it no longer reports that it is stopping
+    resources.
     """
 
     nodes: tuple[str, ...]
@@ -193,22 +222,28 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
 
 
 class SelfReset(msgspec.Struct, frozen=True):
-    """The promise of one life: it resets itself when it may have been given up."""
+    """A node's guarantee that it will reboot itself by watchdog whenever its peers may have declared it lost.
+
+    The guarantee covers only one run (incarnation) of the node.
+    """
 
     name: str
     generation: int
     after_ms: int
-    """The time of its watchdog. Twice as long after a majority went on without it, it is down for certain."""
+    """The watchdog timeout. The node is certainly down twice this long after a majority continued without it."""
 
 
 class SelfResets(msgspec.Struct, frozen=True, tag=True):
-    """The promises of all nodes that are or were in this node's view; said at each change."""
+    """Tells the controller which current and former members guarantee to reset themselves by watchdog.
+
+    Sent on every change.
+    """
 
     nodes: tuple[SelfReset, ...]
 
 
 class StopRequested(msgspec.Struct, frozen=True, tag=True):
-    """Somebody asked this node to stop: move resources away, then answer with StopReady."""
+    """The node was asked to stop. The controller must move its resources away and then reply with `StopReady`."""
 
     reason: str
 
@@ -233,7 +268,10 @@ HeartbeatToController = (
 
 
 class Transmit(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members of view `view` (empty: every other member). Dropped when that view is over."""
+    """Send a payload to the members in `to`, or to all other members if `to` is empty.
+
+    The payload is dropped if the membership `view` is no longer current.
+    """
 
     to: tuple[str, ...]
     view: int
@@ -241,44 +279,45 @@ class Transmit(msgspec.Struct, frozen=True, tag=True):
 
 
 class StopReady(msgspec.Struct, frozen=True, tag=True):
-    """Nothing that the cluster manages runs here any more: say goodbye to the peers and stop."""
+    """No managed resource runs on this node any more, so the daemon can leave the cluster and exit."""
 
     leave: tuple[str, ...] = ()
-    """Resources that are not managed and go on; the other nodes have it on disk that they run here."""
+    """The unmanaged resources that keep running. The other nodes have recorded them on disk."""
     view: int = 0
-    """The number of the view whose members have it."""
+    """The number of the view whose members have recorded the resources in `leave`."""
     awaited: tuple[str, ...] = ()
-    """Guests that may still migrate here, which a hypervisor does without any cluster software."""
+    """The guests that may still migrate here, since a hypervisor completes a migration without the cluster."""
 
 
 class StopWaits(msgspec.Struct, frozen=True, tag=True):
-    """What a node that is to stop waits for, and what follows when it takes too long: for who asked it to stop."""
+    """A progress message for `heartbeat stop` that explains why the shutdown is waiting and what happens on timeout."""
 
     text: str
 
 
 class StillHere(msgspec.Struct, frozen=True, tag=True):
-    """Said every second by a controller whose event loop turns; one that stops saying it hangs, and is replaced."""
+    """The controller's keepalive, sent every second. A controller that stops sending it is killed and restarted."""
 
     fencing: bool = True
-    """Whether the cluster fences. Where it does not, nobody but the node itself makes sure that nothing runs on it."""
+    """Whether fencing is enabled. Without it, a failing node must stop its own resources."""
     self_resets: bool = False
-    """Whether the cluster counts on nodes that reset themselves by their watchdog (fencing-watchdog-timeout)."""
+    """Whether watchdog fencing is enabled (fencing-watchdog-timeout)."""
     dc: str = ""
-    """The node that decides for the cluster; empty: none that this one knows."""
+    """The name of the DC, or an empty string if none is known."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):
-    """The committed list of nodes with a vote; heartbeat keeps it on disk and counts by it."""
+    """The list of voting nodes from the committed CIB, which the daemon stores on disk and uses to compute quorum."""
 
     nodes: tuple[str, ...]
 
 
 class KnownDown(msgspec.Struct, frozen=True, tag=True):
-    """A node was fenced in this life (0: of a life before this crmd's). Heartbeat remembers it for a crmd to come.
+    """A message from the controller that tells the heartbeat daemon that a node was fenced.
 
-    The status part of the CIB lives in the controllers alone. Where the only one of a view dies, it would be forgotten
-    that the other node is down, and it would be fenced again, perhaps while it starts.
+    The daemon keeps this fact for a restarted controller, because the CIB status exists only in the controllers'
+    memory. Otherwise, a crash of a partition's only controller would get the node fenced again, possibly while it
+    boots. `generation` identifies which run of the node was fenced; 0 means a run from before this controller started.
     """
 
     name: str
@@ -286,7 +325,7 @@ class KnownDown(msgspec.Struct, frozen=True, tag=True):
 
 
 class Reset(msgspec.Struct, frozen=True, tag=True):
-    """This node must not go on (a stop failed after quorum was lost and a watchdog is armed): reboot it now."""
+    """Reboot this node immediately, for example because a stop failed after quorum was lost."""
 
     reason: str
 
@@ -297,22 +336,22 @@ ControllerToHeartbeat = Attach | Transmit | StopReady | StopWaits | StillHere | 
 
 
 class StatusQuery(msgspec.Struct, frozen=True, tag=True):
-    """`heartbeat status`."""
+    """A request for the daemon's status, as sent by `heartbeat status`."""
 
 
 class StopNode(msgspec.Struct, frozen=True, tag=True):
-    """`heartbeat stop`: leave in good order; answered by Stopped and the end of the connection."""
+    """A request to leave the cluster cleanly. The daemon replies with `Stopped` and closes the connection."""
 
     reason: str
     within_ms: int = 0
-    """The machine goes down after so long, whatever the node has done by then; 0: it stays on."""
+    """The time until the machine shuts down regardless of progress, or 0 if it is not shutting down."""
 
 
 class Stopped(msgspec.Struct, frozen=True, tag=True):
-    """Said last to who asked the node to stop."""
+    """The daemon's final reply to a client that asked the node to stop."""
 
     left_running: tuple[str, ...]
-    """Resources that are not managed, and go on."""
+    """The unmanaged resources that keep running."""
 
 
 class LinkStatus(msgspec.Struct, frozen=True):
@@ -322,11 +361,11 @@ class LinkStatus(msgspec.Struct, frozen=True):
     peers_heard: tuple[str, ...]
     narrow: tuple[NarrowPath, ...] = ()
     addresses: tuple[tuple[str, str], ...] = ()
-    """Of nodes, this one too, the address that each had there last; empty where Corosync is the engine."""
+    """The last known address of each node on the link, including this node. Empty with Corosync."""
 
 
 class Status(msgspec.Struct, frozen=True, tag=True):
-    """Answer to StatusQuery."""
+    """The heartbeat daemon's membership, quorum, link and process status."""
 
     node: str
     pid: int
@@ -337,27 +376,30 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     links: tuple[LinkStatus, ...]
     processes: tuple[tuple[str, str], ...]
     dc: str = ""
-    """The node that decides for the cluster, as the controller said last; empty: there is none."""
+    """The name of the DC as last reported by the controller, or an empty string."""
     refused: tuple[RefusedSender, ...] = ()
-    """Whose packets were not accepted just now."""
+    """The senders whose packets were recently rejected."""
     commands: Literal["", "on", "off", "unencrypted"] = ""
-    """Whether commands may go over this node's links; empty: its version does not know of them."""
+    """Whether remote commands can use this node's links. Empty if its version does not support them."""
     only_ipv4: tuple[str, ...] = ()
-    """The nodes whose version knew nothing else when they were heard last."""
+    """The nodes whose software version did not support IPv6 when they were last seen."""
     engine: Engine = "heartbeat"
     node_ids: tuple[tuple[str, int], ...] = ()
-    """As in ClusterSettings."""
+    """The (name, Corosync ID) pair of each node. Empty with the native stack."""
     deadtime_ms: int = 0
-    """0: its version does not say."""
+    """The active deadtime, or 0 if the daemon's version does not report it."""
     is_arbiter_silent: bool = False
     """Whether an arbiter is configured and does not answer."""
 
 
 def why_no_commands(status: Status | None) -> str:
-    """Why no command goes over the links of a node; empty: they do. None: its messaging layer does not answer."""
+    """Return the reason why commands cannot be sent to other nodes over the cluster's own links, or "" if they can.
+
+    Pass None as `status` if the heartbeat daemon did not respond.
+    """
     return {
         "on": "",
         "off": "ha.cf has 'remote-commands off'",
-        "unencrypted": "the nodes' messages are not encrypted ('crm cluster rotate-key' changes that)",
-        "": "its messaging layer is of an earlier version, or does not answer",
+        "unencrypted": "the nodes' messages are not encrypted (run 'crm cluster rotate-key' to enable encryption)",
+        "": "the node's heartbeat daemon is too old or does not respond",
     }[status.commands if status is not None else ""]

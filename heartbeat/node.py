@@ -1,7 +1,7 @@
-"""The messaging layer of one node as one object: detector, membership, quorum, session and supervisor behind one door.
+"""The top-level core of the native cluster stack.
 
-It hands events to the smaller cores, gives what one of them finds out to the others, and says in heartbeats what all
-of them have to say. docs/design/nodes-and-views.md has the protocol.
+It routes events between the failure detector, membership, quorum, session and supervisor cores, and publishes their
+state in heartbeats. docs/design/membership.md describes the protocol.
 """
 
 from msgspec.structs import replace
@@ -22,7 +22,6 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.layer import Life, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -42,11 +41,12 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
 )
+from heartbeat.messaging_layer import Lifecycle, MessagingLayer
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.quorum.self_reset import Promise
+from heartbeat.protocol_timeouts import FEW_PEERS, Timing
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.quorum.state import QuorumState
-from heartbeat.session.delivery import Session
+from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
     CloseLink,
     LifeChanged,
@@ -59,6 +59,7 @@ from heartbeat.session.messages import (
     SessionEvent,
     StreamBroken,
 )
+from heartbeat.session.reliable_delivery import Session
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
     ChildAttached,
@@ -71,26 +72,28 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
     ToController,
 )
-from heartbeat.tiebreak.evidence import Tiebreakers
-from heartbeat.timing import FEW_PEERS, Timing
-from heartbeat.views.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
-from heartbeat.views.detector import TIMER_PREFIX as DETECTOR_TIMERS
-from heartbeat.views.detector import Detector
-from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
+from heartbeat.views.draining_peers import TIMER_PREFIX as DRAIN_TIMERS
+from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS
+from heartbeat.views.failure_detector import Detector
+from heartbeat.views.heartbeat_sender import EARLY_TIMER, AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.membership import BOUND_TIMER, Dropped, Membership, MembershipEffect
-from heartbeat.views.versions import Strangers, is_understood, why_to_leave
-from heartbeat.views.view_change import Installed
-from ipc.limits import MESSAGE_BYTES_MAX
-from ipc.note import Note
+from heartbeat.views.membership_change import Installed
+from heartbeat.views.protocol_versions import IncompatiblePeers, is_understood, why_to_leave
+from ipc.log.record import Note
+from ipc.size_limits import MESSAGE_BYTES_MAX
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 HEARTBEAT_TIMER = "heartbeat.next"
 GOODBYE_TIMER = "node.goodbye"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
-    """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
+    """The native cluster stack's state machine for membership and messaging.
+
+    It performs no I/O itself. It returns I/O requests (effects), which the daemon or the simulator carries out.
+    """
 
     def __init__(
         self,
@@ -102,85 +105,92 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         message_max: int = MESSAGE_BYTES_MAX,
         ties: Tiebreakers = Tiebreakers(),  # noqa: B008
     ) -> None:
-        """`nodes`: those that are configured; they count until a list of nodes with a vote is on disk (`saved`).
+        """Create the membership state machine from the configuration and the node's saved state.
 
-        `settings`: what the controller is told of them.
-        `message_max`: the longest message between controllers, in bytes.
-        `ties`: what decides whether this node may go on without the other one of two.
+        Quorum is computed from the list of voting nodes in `saved` or, if there is none yet, from `nodes`. `settings`
+        is passed on to the controller. `message_max` is the maximum size of a controller message, in bytes. `ties`
+        configures the tiebreakers of a two-node cluster.
         """
-        super().__init__(name, settings, saved, Promise(name, timing.keepalive_ms, timing.deadtime_ms))
+        super().__init__(name, settings, saved, ResetPromise(name, timing.keepalive_ms, timing.deadtime_ms))
         self._message_max = message_max
         self._configured = nodes
         self._timing = timing
-        self._standing = QuorumState(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
+        self._quorum_state = QuorumState(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
         self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
         self._membership = Membership(self._me, self._timing, self._promises, self._detector, saved.voted)
         self._session: Session | None = None
         self._announcer = Announcer(self._me, timing)
         self._goodbyes_left = 0
         self._noted: set[Member | str] = set()
-        self._strangers = Strangers()
+        self._strangers = IncompatiblePeers()
 
-    # what the shell may look at
+    # state that the I/O shell reads
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The peers' lives that were heard within deadtime: those that stream connections are worth while with."""
+        """The peers, by name and generation, from which a heartbeat arrived within deadtime."""
         return self._detector.hears
 
     @property
-    def last_words_understood(self) -> bool:
-        """Whether all that may listen know what is said for a life that has ended."""
+    def crash_announcements_supported(self) -> bool:
+        """Whether all known peers understand the messages that a helper process sends when this daemon crashes."""
         return self._detector.all_understand(UNDERSTANDS_LAST_WORDS)
 
     @property
     def echo_understood(self) -> bool:
-        """Whether all that may listen know an Echo."""
+        """Whether all known peers support the `Echo` packets that measure round-trip time."""
         return self._detector.all_understand(UNDERSTANDS_ECHO)
 
     @property
     def rest_ms(self) -> int:
-        """How long datagrams may wait to be read together; not while a view is being agreed on."""
-        return 0 if self._membership.is_agreeing else self._timing.rest_ms(len(self._detector.heard))
+        """How long reads may be delayed to batch datagrams. This is 0 during a membership change."""
+        return 0 if self._membership.is_agreeing else self._timing.read_delay_ms(len(self._detector.heard))
 
     def would_lose(self, timer: str, now: Milliseconds) -> bool:
-        """Whether this timer of the detector costs a peer, unless a heartbeat of it comes first."""
+        """Return whether a peer would be declared lost if its failure detection timer, named by `timer`, fired now."""
         heard_at = self._detector.last_heard_of((timer.removeprefix(DETECTOR_TIMERS),))
         return heard_at is not None and now >= heard_at + self._timing.deadtime_ms
 
     @property
     def view(self) -> View | None:
-        """The installed view."""
+        """The cluster membership (view) that is currently in effect."""
         return self._membership.view
 
     @property
     def quorum(self) -> Quorum:
-        """What the view is worth."""
-        return self._standing.result
+        """The quorum state of the current cluster membership."""
+        return self._quorum_state.result
 
     @property
     def arbiter_stance(self) -> int:
-        """How this node stands to the arbiter, as far as the other one knows it."""
-        return self._standing.agreed_stance
+        """A code for whether this node needs the arbiter's vote for quorum in a two-node cluster.
+
+        After the node switches back to using the arbiter, the old code is returned until the peer has acknowledged the
+        switch.
+        """
+        return self._quorum_state.agreed_stance
 
     @property
     def _voters(self) -> tuple[str, ...]:
-        return self._standing.nodes
+        return self._quorum_state.nodes
 
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the answer to StatusQuery, with the state of the arbiter."""
-        return replace(super().status(pid, links, now), is_arbiter_silent=self._standing.is_arbiter_silent(now))
+        return replace(super().status(pid, links, now), is_arbiter_silent=self._quorum_state.is_arbiter_silent(now))
 
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
-        return [*self._standing.status(now)]
+        return [*self._quorum_state.status(now)]
 
-    # the door
+    # event handling
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in order."""
-        if self._life is Life.OVER:
+        """Update the membership state for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
+        if self._lifecycle is Lifecycle.OVER:
             return []
-        return [*self._dispatch(event, now), *self._tell_news(now), *self._announce(now)]
+        return [*self._dispatch(event, now), *self._notify_changes(now), *self._announce(now)]
 
     def _dispatch(self, event: Event, now: Milliseconds) -> list[Effect]:
         match event:
@@ -188,106 +198,111 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 return self._datagram(packet, now)
             case TimerFired(name):
                 return self._timer(name, now)
-            case PeerLinkUp(peer, link) if self._life is Life.BEGINNING:
-                return [CloseLink(peer, link, "this node begins a new life")]
+            case PeerLinkUp(peer, link) if self._lifecycle is Lifecycle.BEGINNING:
+                return [CloseLink(peer, link, "this node is rejoining the cluster")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
-                return self._converse(event, now)
+                return self._run_session(event, now)
             case Booted():
-                return [*self._standing.notes(self._configured), *self._boot(event, now)]
+                return [*self._quorum_state.notes(self._configured), *self._boot(event, now)]
             case ArbiterSaid(answer):
-                return self._standing.arbiter_said(answer, now)
+                return self._quorum_state.on_arbiter_reply(answer, now)
             case AddressAnswered(asked_at):
-                return self._standing.address_answered(asked_at, now)
+                return self._quorum_state.address_answered(asked_at, now)
             case Persisted(token):
                 return self._persisted(token, now)
             case PersistFailed(reason=reason):
-                return self._end(1, f"the node's state can't be written: {reason}")
+                return self._end(1, f"cannot write the node's state file: {reason}")
             case Reconfigured():
                 return self._reconfigured(event, now)
             case Paused(duration_ms):
                 return self._paused(duration_ms, now)
             case ControllerSaid(message):
-                return self._controller_said(message, now)
+                return self._on_controller_message(message, now)
             case ChildAttached() | ProcessStarted():
-                return self._child_came(event, now)
+                return self._on_child_started(event, now)
             case StopNodeAsked() | ProcessExited() | ProcessStarved() | ChildDetached() | ExecutorReported():
                 return self._supervise(event, now)
 
     def _timer(self, name: str, now: Milliseconds) -> list[Effect]:
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
-        if name.startswith(EMPTYING_TIMERS):
-            return [*self._emptying.expire(name.removeprefix(EMPTYING_TIMERS))]
-        if self._life is Life.BEGINNING:
+        if name.startswith(DRAIN_TIMERS):
+            return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
+        if self._lifecycle is Lifecycle.BEGINNING:
             return []
         if name in (HEARTBEAT_TIMER, EARLY_TIMER) and self._membership.is_overdue(now):
-            # Timers that are late come in any order: no heartbeat may speak for a view that is over.
+            # Late timers can fire in any order, and a heartbeat must never advertise an expired view.
             return [*self._timer(BOUND_TIMER, now), *self._timer(name, now)]
         if name == HEARTBEAT_TIMER:
             return [self._heartbeat(now), SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         if name == EARLY_TIMER:
-            return []  # `handle` looks after every event whether there is something new to say
+            return []  # `handle` checks after every event whether an early heartbeat is due
         if name == GOODBYE_TIMER:
-            return self._say_goodbye(now)
+            return self._send_leave_announcement(now)
         if name.startswith(STANDING_TIMERS):
-            return self._standing.timer(name, now)
+            return self._quorum_state.timer(name, now)
         if name.startswith("session."):
-            return self._converse(TimerFired(name), now)
+            return self._run_session(TimerFired(name), now)
         if name.startswith(DETECTOR_TIMERS):
             return self._detector_timer(name.removeprefix(DETECTOR_TIMERS), now)
         return self._membership_effects(self._membership.timer(name, now), now)
 
-    # the node's life
+    # incarnations
 
     def _persisted(self, token: int, now: Milliseconds) -> list[Effect]:
         self._promises.persisted(token)
         synced = self._promises.synced
-        effects = [*self._standing.count_by(synced.nodes, now), *self._keep_contested()]
-        if self._life is not Life.BEGINNING:
-            return [*effects, *self._membership_effects(self._membership.promised(now), now)]
-        return [*effects, *self._live_if_ready(now)]
+        effects = [*self._quorum_state.set_voters(synced.nodes, now), *self._persist_contested()]
+        if self._lifecycle is not Lifecycle.BEGINNING:
+            return [*effects, *self._membership_effects(self._membership.on_persisted(now), now)]
+        return [*effects, *self._activate_if_ready(now)]
 
-    def _live(self, now: Milliseconds) -> list[Effect]:
+    def _on_incarnation_started(self, now: Milliseconds) -> list[Effect]:
         me = self._me
         self._announcer = Announcer(me, self._timing)
         self._noted.clear()
         self._detector = Detector(self._timing.deadtime_ms, self._timing.warntime_ms)
         self._membership = Membership(me, self._timing, self._promises, self._detector, self._voted_before)
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
-        effects += self._standing.live(me, self._detector, now)
-        effects += self._converse(LifeChanged(me), now)  # closes the connections of the life before
+        effects += self._quorum_state.start_incarnation(me, self._detector, now)
+        effects += self._run_session(LifeChanged(me), now)  # closes the previous incarnation's connections
         self._session = Session(me, self._message_max)
-        began = self._membership.begin(self._standing.nodes, self._supervisor.ready, now)
+        began = self._membership.begin(self._quorum_state.nodes, self._supervisor.ready, now)
         return [*effects, *self._membership_effects(began, now)]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """The others went on without this node: whatever it knows of them, and they of it, is over."""
-        if self._life is not Life.LIVING:
+        """Rejoin the cluster as if restarted after a long stall, because the peers may have continued without this
+        node.
+        """
+        if self._lifecycle is not Lifecycle.LIVING:
             return []
-        reason = f"this node did not run for {duration_ms} ms"
+        reason = f"this node was paused for {duration_ms} ms"
         if self._promise.broken_by(duration_ms):
-            return self._reset(f"{reason}, and its watchdog stood still as well")
+            return self._reset(f"{reason}, and so was its watchdog")
         effects: list[Effect] = []
         if self.view is not None:
             effects += self._out_of_view(reason, now)
         effects.append(
-            Note("warning", "node.paused", f"{reason}; it begins a new life", {"duration_ms": int(duration_ms)})
+            Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
         )
-        self._membership.leave(now)  # whatever it would still say is not sent: the old life is over
-        self._standing.end_life()
-        return [*effects, *self._begin_life()]
+        self._membership.leave(now)  # discard the effects, because the old incarnation must not send
+        self._quorum_state.end_incarnation()
+        return [*effects, *self._begin_incarnation()]
 
     def _readiness_changed(self, now: Milliseconds) -> list[Effect]:
         return self._membership_effects(self._membership.set_ready(self._supervisor.ready, now), now)
 
-    def _take_leave(self, now: Milliseconds) -> list[Effect]:
+    def _announce_leave(self, now: Milliseconds) -> list[Effect]:
         withdrawal = self._membership_effects(self._membership.leave(now), now)
         self._goodbyes_left = 1 + self._timing.keepalive_ms // self._timing.resend_ms if self._detector.hears else 1
-        return [*withdrawal, *self._say_goodbye(now)]
+        return [*withdrawal, *self._send_leave_announcement(now)]
 
-    def _say_goodbye(self, now: Milliseconds) -> list[Effect]:
-        """Several times, as one datagram may be lost; without any, the others would wait for deadtime."""
-        if self._life is not Life.LEAVING:
+    def _send_leave_announcement(self, now: Milliseconds) -> list[Effect]:
+        """Tell the peers that this node is leaving cleanly or, after enough repetitions, make the daemon exit.
+
+        The message is sent several times, because a peer that missed it would have to wait for deadtime.
+        """
+        if self._lifecycle is not Lifecycle.LEAVING:
             return []
         if self._goodbyes_left == 0:
             return self._end(0, "this node left the cluster")
@@ -298,120 +313,135 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     # heartbeats
 
     def _announce(self, now: Milliseconds) -> list[Effect]:
-        if self._life is not Life.LIVING:
+        if self._lifecycle is not Lifecycle.LIVING:
             return []
         membership = self._membership
-        due = self._announcer.is_due(self._words(), now, is_adrift=membership.is_adrift, others=membership.others)
+        due = self._announcer.is_due(
+            self._advertised_state(), now, is_adrift=membership.is_adrift, others=membership.others
+        )
         if isinstance(due, SetTimer):
             return [due]
         if due and len(self._detector.heard) > FEW_PEERS:
-            return self._timer(HEARTBEAT_TIMER, now)  # it stands for the next one, which would be work for them all
+            return self._timer(HEARTBEAT_TIMER, now)  # replaces the next regular heartbeat, to reduce load
         return [self._heartbeat(now)] if due else []
 
     def _heartbeat(self, now: Milliseconds) -> SendDatagram:
         aside = HeartbeatExtras(
             voted=self._membership.voted,
-            answers=self._answers(now),
-            arbiter=self._standing.stance,
-            reaches=self._standing.reaches(now),
+            answers=self._acknowledgements(now),
+            arbiter=self._quorum_state.stance,
+            reaches=self._quorum_state.reaches(now),
             quorate=self.quorum.quorate,
         )
-        beat = self._announcer.say(self._words(), aside, now)
+        beat = self._announcer.next_heartbeat(self._advertised_state(), aside, now)
         self._promise.sent(self._announcer.sequence, now)
-        self._standing.sent(self._announcer.sequence)
+        self._quorum_state.sent(self._announcer.sequence)
         return beat
 
-    def _answers(self, now: Milliseconds) -> tuple[int, ...]:
-        """For each life that is heard, its newest heartbeat, where this node vouches for it."""
+    def _acknowledgements(self, now: Milliseconds) -> tuple[int, ...]:
+        """Return the acknowledgements to include in this node's next heartbeat: the latest heartbeat sequence number
+        received from each reachable peer.
+
+        A peer that may be about to be dropped from the membership gets 0, meaning no acknowledgement.
+        """
         heard = self._detector.heard
-        asked = self._promise.wanted or self._standing.needs_answers
+        asked = self._promise.wanted or self._quorum_state.needs_answers
         if not asked and not any(beat.resets_after_ms for beat in heard.values()):
             return ()
         return tuple(
             heard[peer.name].sequence if self._membership.vouches_for(peer, now) else 0 for peer in self._detector.hears
         )
 
-    def _words(self) -> Words:
+    def _advertised_state(self) -> AdvertisedState:
         view = self.view
         status: NodeStatus = "starting" if view is None else "active"
-        return Words(
-            status="leaving" if self._life is Life.LEAVING else status,
+        return AdvertisedState(
+            status="leaving" if self._lifecycle is Lifecycle.LEAVING else status,
             view=None if view is None else view_id(view),
             view_size=0 if view is None else len(view.members),
             installed=self._membership.installed,
             hears=self._detector.hears,
             ready=self._supervisor.ready,
             controller=self._supervisor.controller,
-            resets_after_ms=self._promise.said_ms,
+            resets_after_ms=self._promise.advertised_ms,
         )
 
     # the peers
 
     def _datagram(self, packet: Packet, now: Milliseconds) -> list[Effect]:
-        if self._life is Life.BEGINNING:
+        if self._lifecycle is Lifecycle.BEGINNING:
             return []
         if packet.sender.name == self._name:
-            return self._heard_myself(packet.sender)
+            return self._on_own_name(packet.sender)
         if isinstance(packet, Heartbeat):
-            return self._heard(packet, now)
+            return self._on_heartbeat(packet, now)
         if isinstance(packet, LastWord):
-            return self._last_word(packet, now)
+            return self._on_crash_announcement(packet, now)
         return self._membership_effects(self._membership.packet(packet, now), now)
 
-    def _heard_myself(self, sender: Member) -> list[Effect]:
-        """Broadcast and multicast bring back our own; a life that is not ours means two nodes of one name."""
+    def _on_own_name(self, sender: Member) -> list[Effect]:
+        """Handle a received packet whose sender has this node's name.
+
+        Ignore it if it is this node's own packet, looped back. Otherwise log an error, because two machines are using
+        the same name.
+        """
         if sender.generation <= self._me.generation or sender in self._noted:
             return []
         self._noted.add(sender)
-        text = (
-            f"another node calls itself {self._name} too; give each node a name of its own (`uname -n`, ha.cf `node`)"
-        )
+        text = f"another node is also named {self._name}; give each node a unique host name and list it in ha.cf"
         return [Note("error", "node.same_name", text, {"generation": sender.generation})]
 
-    def _heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
+    def _on_heartbeat(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
         if not is_understood(heartbeat):
             why = why_to_leave(heartbeat, in_view=self.view is not None)
-            return self._end(1, why) if why else [*self._strangers.heard(heartbeat)]
+            return self._end(1, why) if why else [*self._strangers.warn_once(heartbeat)]
         before = self._detector.heard.get(heartbeat.sender.name)
         changed, noticed = self._detector.receive(heartbeat, now)
         known = self._detector.heard.get(heartbeat.sender.name)
         if known is not heartbeat:
             return [*noticed]
         self._peers_changed = (
-            self._peers_changed or before is None or _of_controller(before) != _of_controller(heartbeat)
+            self._peers_changed or before is None or _controller_fields(before) != _controller_fields(heartbeat)
         )
-        self._promise.heard(heartbeat, self._me)
-        self._peer_promises.heard(heartbeat, self.view)
-        effects = [*noticed, *self._note_without_vote(heartbeat.sender.name), *self._standing.heard(heartbeat, now)]
-        return [*effects, *self._membership_effects(self._membership.heard(heartbeat, changed, now), now)]
+        self._promise.record_acknowledgement(heartbeat, self._me)
+        self._peer_promises.record_heartbeat(heartbeat, self.view)
+        effects = [
+            *noticed,
+            *self._note_without_vote(heartbeat.sender.name),
+            *self._quorum_state.on_heartbeat(heartbeat, now),
+        ]
+        return [*effects, *self._membership_effects(self._membership.on_heartbeat(heartbeat, changed, now), now)]
 
-    def _last_word(self, word: LastWord, now: Milliseconds) -> list[Effect]:
-        """Somebody speaks for a life that has ended.
+    def _on_crash_announcement(self, word: LastWord, now: Milliseconds) -> list[Effect]:
+        """Handle a message that a peer's heartbeat daemon has crashed.
 
-        Of one that left nothing there is nothing to wait for: it is lost now. Not where nodes are fenced, which takes
-        its time, and may find the node back by then; nor before it is empty, since another member may not have heard
-        that it is not.
+        Declare the peer lost at once, without waiting for deadtime, only if fencing is disabled and the peer has
+        stopped all its resources. With fencing enabled, acting early could fence the peer after its daemon has
+        restarted. While the peer is still stopping resources, acting early is unsafe because another member may not
+        know that they are still running.
         """
         if self._detector.is_superseded(word.sender):
             return []
-        effects: list[Effect] = [*self._emptying.heard(word, now)]
+        effects: list[Effect] = [*self._draining.on_announcement(word, now)]
         if word.remains == "empty" and not self._supervisor.fencing:
-            effects += self._detector.suspect(word.sender, "its messaging process died, and nothing runs there", now)
-            effects += self._membership_effects(self._membership.hearing_changed(now), now)
+            effects += self._detector.suspect(
+                word.sender, "the node's heartbeat daemon died, and all its resources have stopped", now
+            )
+            effects += self._membership_effects(self._membership.on_peer_lost(now), now)
         return effects
 
     def _note_without_vote(self, name: str) -> list[Effect]:
-        if name in self._standing.nodes or name in self._noted:
+        if name in self._quorum_state.nodes or name in self._noted:
             return []
         self._noted.add(name)
-        text = f"{name} takes part without a vote; `crm node add {name}` gives it one"
+        text = f"{name} has joined without a vote; run 'crm node add {name}' to count it towards quorum"
         return [Note("notice", "peer.without_vote", text, {"peer": name})]
 
     def _detector_timer(self, name: str, now: Milliseconds) -> list[Effect]:
         died, noticed = self._detector.expire(name, now)
         if not died:
             return [*noticed]
-        return [*noticed, *self._membership_effects(self._membership.hearing_changed(now), now)]
+        return [*noticed, *self._membership_effects(self._membership.on_peer_lost(now), now)]
 
     # views
 
@@ -423,7 +453,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                     performed += self._installed(effect, now)
                 case Dropped(reason):
                     performed += self._out_of_view(reason, now)
-                    performed += self._converse(MembersLost(), now)
+                    performed += self._run_session(MembersLost(), now)
                 case _:
                     performed.append(effect)
         return performed
@@ -431,54 +461,58 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _installed(self, installed: Installed, now: Milliseconds) -> list[Effect]:
         view = installed.view
         back = self._remember_view(view, installed.left, installed.lost, installed.detected_at)
-        self._standing.installed(view, installed.still_heard, self._departed.outside(view), now)
+        self._quorum_state.installed(view, installed.still_heard, self._departed.known_down(view), now)
         message = ViewInstalled(
             view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf
         )
-        effects: list[Effect] = [*back, *self._tell_view(message, now)]
-        effects += self._converse(MembersChanged(view), now)
+        effects: list[Effect] = [*back, *self._notify_view(message, now)]
+        effects += self._run_session(MembersChanged(view), now)
         if self.quorum.basis == "majority" and not self._promises.asked.nodes:
-            effects.append(self._promises.keep_nodes(self._standing.nodes))
-        return [*effects, *self._standing.after_installed(installed.still_heard, now), *self._keep_contested()]
+            effects.append(self._promises.save_voters(self._quorum_state.nodes))
+        return [*effects, *self._quorum_state.after_installed(installed.still_heard, now), *self._persist_contested()]
 
-    def _keep_contested(self) -> list[Effect]:
-        return [*self._promises.contest(self._standing.is_contested(self._promises.asked.contested))]
+    def _persist_contested(self) -> list[Effect]:
+        return [*self._promises.contest(self._quorum_state.is_contested(self._promises.asked.contested))]
 
     def _out_of_view(self, reason: str, now: Milliseconds) -> list[Effect]:
-        self._standing.left_view()
-        return self._tell_view_lost(reason, now)
+        self._quorum_state.left_view()
+        return self._notify_view_lost(reason, now)
 
-    # other nodes and times
+    # reconfiguration
 
     def _reconfigured(self, event: Reconfigured, now: Milliseconds) -> list[Effect]:
-        """As at a start, ha.cf says who has a vote only until a majority of its nodes has met."""
+        """Apply a reloaded ha.cf.
+
+        Its node list is used for quorum only until the cluster first has a majority. After that, the saved list of
+        voting nodes applies.
+        """
         self._configured = event.nodes
         if event.pings is not None:
-            self._standing.asks_addresses(event.pings)
-        counted = [] if self._promises.asked.nodes else self._standing.count_by(event.nodes, now)
+            self._quorum_state.set_pings_configured(event.pings)
+        counted = [] if self._promises.asked.nodes else self._quorum_state.set_voters(event.nodes, now)
         retimed = [] if event.timing is None else self._retime(event.timing, now)
-        return [*counted, *retimed, *self._standing.notes(self._configured)]
+        return [*counted, *retimed, *self._quorum_state.notes(self._configured)]
 
     def _retime(self, timing: Timing, now: Milliseconds) -> list[Effect]:
         self._timing = self._announcer.timing = timing
         self._membership.retime(timing)
         self._settings = replace(self._settings, deadtime_ms=timing.deadtime_ms)
         effects: list[Effect] = [ToController(SettingsChanged(self._settings))]
-        if self._life is Life.LIVING:
+        if self._lifecycle is Lifecycle.LIVING:
             effects += self._detector.retime(timing.deadtime_ms, timing.warntime_ms)
             effects += self._timer(HEARTBEAT_TIMER, now)
         return effects
 
     # controller, executor, supervisor
 
-    def _controller_said(
+    def _on_controller_message(
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
     ) -> list[Effect]:
         if isinstance(message, StopReady):
             self._stop_ready(message)
         match message:
             case Transmit(to, view, payload):
-                return self._converse(SendPayload(to, view, payload), now)
+                return self._run_session(SendPayload(to, view, payload), now)
             case StopReady(leave) if leave:
                 closed = self._membership_effects(self._membership.close(now), now)
                 return [*closed, *self._supervise(ControllerTold(message), now)]
@@ -486,21 +520,21 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 changed: list[Effect] = []
                 if isinstance(message, StillHere):
                     self._promise.wanted, self._dc = message.self_resets, message.dc
-                    changed = self._standing.fences(message.fencing, now)
+                    changed = self._quorum_state.set_fencing(message.fencing, now)
                 return [*changed, *self._supervise(ControllerTold(message), now)]
             case NodeList(nodes):
-                return [self._promises.keep_nodes(nodes)] if nodes != self._promises.asked.nodes else []
+                return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []
             case KnownDown(name, generation):
                 self._departed.fenced(name, generation, self.view)
                 return [
-                    *self._standing.known_down(self._departed.outside(self.view), now),
-                    *self._keep_contested(),
+                    *self._quorum_state.known_down(self._departed.known_down(self.view), now),
+                    *self._persist_contested(),
                 ]
             case Reset(reason):
                 return self._reset(reason)
 
     def _members_states(self) -> list[tuple[Member, PeerState]]:
-        """What members say of their crmd. One that was not ready when it was heard last said it before it joined."""
+        """Return each member's reported controller state, ignoring heartbeats sent before the member was ready."""
         heard = self._detector.heard
         return [
             (member, heard[member.name].controller)
@@ -510,8 +544,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     # messages between controllers
 
-    def _converse(self, event: SessionEvent, now: Milliseconds) -> list[Effect]:
-        if self._session is None or self._life is Life.BEGINNING:
+    def _run_session(self, event: SessionEvent, now: Milliseconds) -> list[Effect]:
+        if self._session is None or self._lifecycle is Lifecycle.BEGINNING:
             return []
         effects: list[Effect] = []
         for effect in self._session.handle(event, now):
@@ -520,11 +554,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                     effects.append(ToController(effect))
                 case StreamBroken(peer, reason):
                     effects += self._detector.suspect(peer, reason, now)
-                    effects += self._membership_effects(self._membership.hearing_changed(now), now)
+                    effects += self._membership_effects(self._membership.on_peer_lost(now), now)
                 case _:
                     effects.append(effect)
         return effects
 
 
-def _of_controller(heartbeat: Heartbeat) -> tuple[Member, bool, PeerState]:
+def _controller_fields(heartbeat: Heartbeat) -> tuple[Member, bool, PeerState]:
     return heartbeat.sender, heartbeat.ready, heartbeat.controller

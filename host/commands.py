@@ -1,4 +1,4 @@
-"""The commands that an installation has, each with its function."""
+"""Maps each installed command to its entry point."""
 
 DAEMONS = {
     "pacemaker-based": "crmsh.tools.daemon_metadata:main_based",
@@ -6,8 +6,8 @@ DAEMONS = {
     "pacemaker-fenced": "crmsh.tools.daemon_metadata:main_fenced",
     "pacemaker-schedulerd": "crmsh.tools.daemon_metadata:main_schedulerd",
 }
-"""What crmsh and pcs ask for descriptions of options."""
-CARRIED_OUT = DAEMONS | {
+"""The Pacemaker daemon names that crmsh and pcs run to get option metadata."""
+WARM_TOOLS = DAEMONS | {
     "attrd_updater": "crmsh.tools.attrd_updater:main",
     "cibadmin": "crmsh.tools.cibadmin:main",
     "cl_status": "crmsh.tools.cl_status:main",
@@ -32,8 +32,8 @@ CARRIED_OUT = DAEMONS | {
     "pacemakerd": "crmsh.tools.pacemakerd:main",
     "stonith_admin": "crmsh.tools.stonith_admin:main",
 }
-"""What agents and other programs call all the time: a process of the node can carry it out (`crmsh.warm`)."""
-TOOLS = CARRIED_OUT | {
+"""The frequently called tools, which a preloaded server process can run (`crmsh.warm`)."""
+TOOLS = WARM_TOOLS | {
     "cibsecret": "crmsh.shell.cibsecret:main",
     "crm_report": "crmsh.shell.crm_report:main",
     "crm_shadow": "crmsh.tools.crm_shadow:main",
@@ -41,21 +41,21 @@ TOOLS = CARRIED_OUT | {
     "dlm_stonith": "crmsh.tools.dlm_stonith:main",
     "hb_addnode": "crmsh.shell.hb_nodes:main_add",
     "hb_delnode": "crmsh.shell.hb_nodes:main_delete",
-    "hb_standby": "crmsh.tools.hb_moves:main_standby",
-    "hb_takeover": "crmsh.tools.hb_moves:main_takeover",
+    "hb_standby": "crmsh.tools.hb_standby_takeover:main_standby",
+    "hb_takeover": "crmsh.tools.hb_standby_takeover:main_takeover",
 }
-"""With those that work for longer than a start takes."""
+"""All tools, including those for which start-up time is insignificant."""
 COMMANDS = TOOLS | {
     "crm": "crmsh.shell.crm:main",
     "heartbeat": "heartbeat.command:main",
     "pacekeeper-remoted": "remoted.__main__:main",
 }
-ON_THIS_MACHINE = {
+HOST_COMMANDS = {
     "console": "console.privileged.__main__:main",
-    "install": "crmsh.tools.placing:main_install",
-    "uninstall": "crmsh.tools.placing:main_uninstall",
-    "place": "crmsh.tools.placing:main_place",
+    "install": "crmsh.tools.installation_commands:main_install",
+    "uninstall": "crmsh.tools.installation_commands:main_uninstall",
+    "place": "crmsh.tools.installation_commands:main_place",
     "reopen-logs": "crmsh.tools.reopen_logs:main",
-    "take-back": "crmsh.tools.placing:main_take_back",
+    "take-back": "crmsh.tools.installation_commands:main_take_back",
 }
-"""What `pacekeeper` does beside carrying out a command: `pacekeeper place`."""
+"""The subcommands of `pacekeeper` that are not commands of their own, such as `pacekeeper place`."""

@@ -10,15 +10,15 @@ import signal
 
 import msgspec
 
-from crmd.remote_access.machines import is_remote_machine
-from heartbeat.checks import running_status
+from crmd.remote_access.remote_node_certificates import is_remote_machine
 from heartbeat.file_changes import FilesTaken, TakeFiles
-from host.joining import remote_service
+from heartbeat.preflight_checks import running_status
+from host.joining import remoted_control
 from ipc import exit_codes
-from ipc.blocking import BlockingConnection, DaemonUnreachable
-from ipc.directories import NodeDirectories
-from ipc.refusal import NotPermitted
-from manage.ground.failure import Failure
+from ipc.access.permission_denied_reply import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+from manage.common.tool_error import Failure
 
 ANSWER_S_MAX = 60.0
 
@@ -27,14 +27,15 @@ def reopen_logs(directories: NodeDirectories) -> None:
     """Reopen the logs of the member or remote node, if one runs here. Raises Failure, OSError."""
     if not is_remote_machine(directories.config):
         _reopen_on_member(directories)
-    elif pid := remote_service.process(directories):
+    elif pid := remoted_control.process(directories):
         os.kill(pid, signal.SIGHUP)
 
 
 def _reopen_on_member(directories: NodeDirectories) -> None:
-    """Request a trial reload, which reopens the logs and applies nothing.
+    """Make the local heartbeat daemon reopen its logs.
 
-    After a package upgrade the running daemon is older than this code, so a new kind of request would not work.
+    This uses a dry run of a configuration reload, which reopens the logs as a side effect. Unlike a dedicated request,
+    it also works with an older daemon that is still running after a package upgrade.
     """
     was_running = running_status(directories) is not None
     try:

@@ -2,23 +2,27 @@
 
 import msgspec
 
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 
 class SetTimer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send `TimerFired(name)` at `at` (monotonic milliseconds); replaces a timer of the same name."""
+    """A state machine's request to set a timer.
+
+    At the time `at`, in monotonic milliseconds, the state machine receives the event `TimerFired(name)`. Any existing
+    timer with the same name is replaced.
+    """
 
     name: str
     at: Milliseconds
 
 
 class CancelTimer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: forget the timer of this name, if there is one."""
+    """A state machine's request to cancel the named timer. It has no effect if that timer is not set."""
 
     name: str
 
 
 class TimerFired(msgspec.Struct, frozen=True, tag=True):
-    """Event: a timer's time has come."""
+    """Event: the named timer has expired."""
 
     name: str

@@ -1,4 +1,4 @@
-"""The web console of a cluster that goes on running, for a browser on this machine."""
+"""Makes the web console of a lab cluster reachable from a browser on the host."""
 
 import re
 import socket
@@ -21,29 +21,32 @@ Call = tuple[list[str], dict[str, str]]
 
 
 def is_installed() -> bool:
-    """Whether its packages are here: they are an extra."""
+    """Return whether the console's optional dependencies are installed."""
     return all(find_spec(name) is not None for name in ("starlette", "uvicorn"))
 
 
 def address(opening: Call, serving: Callable[[], Call]) -> str:
-    """An address that lets in one browser, within a minute. The console is started where it does not run yet.
+    """Return a single-use login URL that is valid for one minute, starting the console if necessary.
 
-    `opening` carries out OPENING on a node, `serving` starts its console. Raises LabError.
+    `opening` runs `OPENING` on a node. `serving` returns the command that starts its console. Raises LabError.
     """
-    found = way_in(opening)
+    found = login_url(opening)
     if found:
         return found
     _start(serving())
     deadline = time.monotonic() + START_S
-    while not (found := way_in(opening)):
+    while not (found := login_url(opening)):
         if time.monotonic() > deadline:
-            raise LabError(f"the console has not started within {START_S:g} s")
+            raise LabError(f"the console did not start within {START_S:g} s")
         time.sleep(_POLL_S)
     return found
 
 
-def on_all(node: Node, nodes: Iterable[Node]) -> str:
-    """The same for a node with a network of its own. All that are on get a console, so that its history is whole."""
+def start_on_all_nodes(node: Node, nodes: Iterable[Node]) -> str:
+    """Return a login URL for a node in a network namespace.
+
+    The console is started on every running node, so that it can show the history of the whole cluster.
+    """
 
     def started(each: Node) -> str:
         serving = each.command(["pacekeeper", "console", "--port", str(PORT)]), each.environment()
@@ -57,11 +60,11 @@ def on_all(node: Node, nodes: Iterable[Node]) -> str:
             keys = first.run(["sh", "-c", f"tar -C / -cf - .{_KEYS} | base64"]).stdout
             other.run(["sh", "-c", "base64 -d | tar -C / -xf -"], stdin=keys)
         started(other)
-    return started(node).replace(f":{PORT}/", f":{_port_here(node)}/")
+    return started(node).replace(f":{PORT}/", f":{_forwarded_port(node)}/")
 
 
-def _port_here(node: Node) -> int:
-    """Of this machine's loopback address; it leads to the node's console for as long as the node is on."""
+def _forwarded_port(node: Node) -> int:
+    """Return a loopback port of the host that is forwarded to the node's console until the node is powered off."""
     known = node.run(["cat", "/run/console-port"], check=False).stdout
     if known:
         return int(known)
@@ -80,11 +83,11 @@ def _start(call: Call, *descriptors: int) -> None:
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
         )  # fmt: skip
     except OSError as error:
-        raise LabError(f"the console can't be started: {error}") from error
+        raise LabError(f"cannot start the console: {error}") from error
 
 
-def way_in(opening: Call) -> str:
-    """The address; empty where the console does not run."""
+def login_url(opening: Call) -> str:
+    """Return a login URL, or an empty string if the console is not running."""
     command, environment = opening
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     return re.sub(r"//[^:/]+:", "//localhost:", done.stdout.strip())

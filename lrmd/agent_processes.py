@@ -1,4 +1,4 @@
-"""The executor's side of the worker: starts agents through it, reads what they print, learns how they ended."""
+"""Starts agents through the worker process, and collects their output and exit status for the executor."""
 
 import asyncio
 import contextlib
@@ -14,26 +14,26 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from ipc.credentials import Credentials
-from ipc.output import rotation_waits
+from ipc.access.peer_credentials import Credentials
+from ipc.log.rotation import sighup_blocked
 from lrmd.agent_environment import EXIT_REASON_PREFIX
-from lrmd.agent_requests import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 from lrmd.classes.agent_class import Launch
 from lrmd.containers.read_only_python import read_only_python
+from lrmd.worker_protocol import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 
 OUTPUT_BYTES = 4096
-"""What is kept of each of the two outputs: the end, and the last exit reason wherever it stands."""
+"""The number of trailing bytes kept from stdout and from stderr. The last exit reason is always kept too."""
 METADATA_BYTES = 1024 * 1024
-"""The same for meta-data, which is useless without its beginning."""
+"""The output limit for meta-data, which must be read completely."""
 SEND_AGAIN_S = 0.05
 _READ_BYTES = 64 * 1024
 _LAST_READS = 16
-"""Reads after the leader's end: what it wrote is in the pipe then; daemons that hold the pipe may write for ever."""
+"""The maximum number of reads after an agent exits. A daemon that inherited the pipe could write forever."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessEnd:
-    """How an agent's process ended."""
+    """The exit status, output and timing of a finished agent process."""
 
     run_id: int
     exit_code: int
@@ -42,11 +42,11 @@ class ProcessEnd:
     errors: str
     exec_ms: int
     started_at: int
-    """Wall clock seconds."""
+    """A Unix time."""
     ended_at: int
-    """Wall clock seconds."""
+    """A Unix time."""
     standard: str = ""
-    """As in its Launch."""
+    """The value of `Launch.standard`."""
 
 
 _REASON = EXIT_REASON_PREFIX.encode()
@@ -54,16 +54,16 @@ _REASON = EXIT_REASON_PREFIX.encode()
 
 @dataclass(slots=True)
 class _Tail:
-    """One output pipe and the end of what came through it."""
+    """An output pipe, with a buffer of the last bytes read from it."""
 
     fd: int
     limit: int
     kept: bytearray = field(default_factory=bytearray)
     reason: bytes = b""
-    """The last exit reason before that, whatever came behind it."""
+    """The last exit reason that was trimmed from the buffer."""
 
     def read(self) -> bool:
-        """Take what is there; false when nothing is or the pipe has ended."""
+        """Read the available data. Return False if there is none or the pipe is closed."""
         try:
             data = os.read(self.fd, _READ_BYTES)
         except (BlockingIOError, OSError):
@@ -77,7 +77,7 @@ class _Tail:
         return bool(data)
 
     def text(self) -> str:
-        """What was kept; a first character that the limit cut is left out."""
+        """Return the buffered output, without a leading partial UTF-8 character."""
         start = 0
         while start < min(4, len(self.kept)) and self.kept[start] & 0xC0 == 0x80:
             start += 1
@@ -91,7 +91,7 @@ class _Process:
     output: _Tail
     errors: _Tail
     gate: int
-    """Write end; -1 when the agent was let go."""
+    """The write end of the pipe that blocks the agent's start, or -1 once the agent is released."""
     user: Credentials | None
     pid: int = 0
     let_go: float = 0.0
@@ -99,11 +99,12 @@ class _Process:
 
 
 class AgentProcesses:
-    """Owns the worker and every pipe to an agent.
+    """Runs agents through a separate worker process and collects their output.
 
-    `on_begun(run_id, pid)` is called while the agent waits at its gate: after it has returned the agent is let go.
-    `on_ended` gets the end, `on_lost(run_id, pid, reason)` is called instead where the end can't be observed because
-    the worker died; with pid 0 the agent never ran.
+    It reports progress through three callbacks. `on_begun(run_id, pid)` is called when the agent's process exists, and
+    the agent starts only after the callback returns. `on_ended` receives the exit status. `on_lost(run_id, pid,
+    reason)` is called instead if the status is unknown, for example because the worker died. A pid of 0 means that the
+    agent never ran.
     """
 
     def __init__(
@@ -123,7 +124,11 @@ class AgentProcesses:
         self._loop: asyncio.AbstractEventLoop | None = None
 
     def start_worker(self) -> None:
-        """Start the worker; may be called before the event loop runs, so that it warms up meanwhile."""
+        """Start the worker process that launches agents.
+
+        This may be called before the event loop runs, so that the worker initialises while the executor is still
+        starting.
+        """
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         ours.setblocking(False)
         # the path is handed over as it is, so that this works from a checkout and from an isolated (-I) installation
@@ -131,7 +136,7 @@ class AgentProcesses:
             f"import sys; sys.path[:] = {sys.path!r}; from lrmd.agent_worker import main; main({theirs.fileno()})"
         )
         flags = ["-I"] if sys.flags.isolated else []
-        with rotation_waits(), read_only_python() as python:
+        with sighup_blocked(), read_only_python() as python:
             self._worker = subprocess.Popen(
                 [sys.executable, *flags, "-c", bootstrap],
                 executable=python,
@@ -143,13 +148,13 @@ class AgentProcesses:
         self._control = ours
 
     def reopen_logs(self) -> None:
-        """The file that the worker's error output goes to was renamed."""
+        """Signal the worker to reopen its log file after log rotation."""
         if self._worker is not None:
             with contextlib.suppress(ProcessLookupError):
                 self._worker.send_signal(signal.SIGHUP)
 
     def attach(self, loop: asyncio.AbstractEventLoop) -> None:
-        """Begin to listen to the worker."""
+        """Start reading the worker's replies on the event loop."""
         self._loop = loop
         assert self._control is not None
         loop.add_reader(self._control, self._replies)
@@ -157,9 +162,9 @@ class AgentProcesses:
     def spawn(
         self, run_id: int, launch: Launch, output_bytes: int = OUTPUT_BYTES, user: Credentials | None = None
     ) -> None:
-        """Have an agent forked, with the rights of `user` if that is not None.
+        """Ask the worker to start an agent, as `user` if given.
 
-        Raises OSError when descriptors or memory are lacking; then nothing was begun.
+        Raise `OSError`, without starting anything, if file descriptors or memory are exhausted.
         """
         opened: list[int] = []
         try:
@@ -184,18 +189,23 @@ class AgentProcesses:
         self._unsent.append((packet, [*theirs, os.dup(output), os.dup(errors)]))
         self._send()
 
-    def over(self, run_id: int, *, signalled: bool) -> None:
-        """From now on this run's process is sent no signal; only one that was never sent any is used for other runs."""
+    def release_run(self, run_id: int, *, signalled: bool) -> None:
+        """Tell the worker process that the executor has finished with an agent's process and will send it no more
+        signals.
+
+        `signalled` says whether any signal was sent. If none was, the worker may reuse the process for another agent
+        call.
+        """
         self._unsent.append((REQUEST.pack(SPOILT if signalled else FREE, run_id), []))
         self._send()
 
     def pid(self, run_id: int) -> int:
-        """The leader's pid, which is its process group as well; 0 while it is not known or when it has ended."""
+        """Return a run's pid, which is also its process group id, or 0 if it has not started or has ended."""
         process = self._processes.get(run_id)
         return process.pid if process is not None else 0
 
     def close(self) -> None:
-        """Let the worker go: it ends by itself when the agents that run have ended."""
+        """Disconnect from the worker, which exits once the running agents have finished."""
         if self._control is not None:
             if self._loop is not None:
                 self._loop.remove_reader(self._control)
@@ -206,14 +216,14 @@ class AgentProcesses:
             self._release(process)
         self._processes.clear()
 
-    # towards the worker
+    # Communication with the worker
 
     def _require_loop(self) -> asyncio.AbstractEventLoop:
-        assert self._loop is not None, "attach() comes before spawn()"
+        assert self._loop is not None, "attach() must be called before spawn()"
         return self._loop
 
     def _send(self) -> None:
-        """Send what waits, as far as the socket takes it."""
+        """Send the queued requests to the worker process that launches agents, until the socket would block."""
         control = self._control
         if control is None:
             return
@@ -225,9 +235,9 @@ class AgentProcesses:
                 self._require_loop().add_writer(control, self._send)
                 return
             except ConnectionError:
-                return  # the worker died; the reader finds out and sends again to the next one
+                return  # The worker died. The reader detects that and resends to its replacement.
             except OSError:
-                # too many descriptors in flight, no memory: both pass
+                # Too many descriptors in flight, or no memory. Both are temporary.
                 self._require_loop().call_later(SEND_AGAIN_S, self._send)
                 return
             self._unsent.popleft()
@@ -290,7 +300,11 @@ class AgentProcesses:
         )
 
     def _worker_died(self) -> None:
-        """Start another; agents that were not let go are started again, of the others only the end can be seen."""
+        """Restart the worker process that launches agents, after it has died.
+
+        Resubmit the agent calls that had not started yet. For those that had, report through `on_lost` that the result
+        is unknown.
+        """
         assert self._control is not None
         assert self._worker is not None
         loop = self._require_loop()
@@ -306,7 +320,11 @@ class AgentProcesses:
         for process in list(self._processes.values()):
             self._finish(process)
             if process.pid:
-                self._on_lost(process.run_id, process.pid, "the worker that saw the agent's end died")
+                self._on_lost(
+                    process.run_id,
+                    process.pid,
+                    "the agent's exit status is unknown because the executor's worker process died",
+                )
             else:
                 self.spawn(process.run_id, process.launch, process.output.limit, process.user)
 
@@ -330,7 +348,7 @@ class AgentProcesses:
 
 
 def signal_group(pid: int, number: int) -> None:
-    """Signal the process group that `pid` leads, if anything of it is left."""
+    """Send a signal to the process group `pid`, if it still exists."""
     assert pid > 1
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(pid, signal.Signals(number))
@@ -348,7 +366,10 @@ def _standard_input(launch: Launch) -> int:
 
 
 def _memory_file(name: str, content: bytes) -> int:
-    """A file without a name, rewound; options of fence agents hold passwords and must not reach a disk."""
+    """Return an in-memory file that contains `content` and is ready to be read from the start.
+
+    This keeps fence agent options, which contain passwords, off the disk.
+    """
     fd = os.memfd_create(name)
     try:
         view = memoryview(content)

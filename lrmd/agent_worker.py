@@ -1,13 +1,14 @@
-"""The process that starts agents: small, single-threaded, and warm for those that are written in Python.
+"""The worker: a small, single-threaded process that starts agents on behalf of the executor.
 
-The executor itself never forks: a process with an event loop, threads and a big heap is a bad parent. This one starts
-programs (`program_start`), and keeps processes in which our own agents run (`warm_process`), forked when it has
-imported what was asked for so far; a call that names a home has a process that serves no other. It decides
-nothing. Its socket's other end is the executor's; when that is gone, it stays only until the agents that it has started
-have ended, and reads what they print, because a pipe without a reader would kill them in the middle of their work.
+The executor does not fork agents itself, because it has an event loop, threads and a large heap. The worker spawns
+external programs (`lrmd.agent_spawn`) and keeps a pool of warm processes, which have the built-in Python agents
+already imported (`lrmd.python_agent_process`). A call with a `home` key gets a process dedicated to that key.
 
-An agent waits at its gate (a pipe) until the executor has written down its pid, so that a successor finds it. Where
-the executor dies before that, the gate ends and the agent was never run.
+If the executor dies, the worker stays until its agents have exited. It keeps reading their output, because SIGPIPE
+would otherwise kill them in mid-operation.
+
+Each agent blocks on a pipe, the gate, until the executor has recorded its pid for crash recovery. If the executor dies
+first, the pipe closes and the agent never runs.
 """
 
 import contextlib
@@ -31,10 +32,10 @@ from typing import NoReturn
 
 import msgspec
 
-from ipc.ordinary import become_ordinary
-from ipc.output import follow_rotation
-from lrmd import program_start, warm_process
-from lrmd.agent_requests import (
+from ipc.log.rotation import follow_rotation
+from ipc.system.process_priority import reset_priority
+from lrmd import agent_spawn, python_agent_process
+from lrmd.worker_protocol import (
     BEGUN,
     DESCRIPTORS,
     ENDED,
@@ -48,11 +49,14 @@ from lrmd.agent_requests import (
     AgentCommand,
 )
 
-PATIENCE_S = 0.01
-"""So long calls may wait, or all warm processes have one, and none gets another, before there is one more. To make one
-takes about as long, and most calls are over sooner. One more is made before it is needed, so that no call waits."""
+FORK_DELAY_S = 0.01
+"""How long all warm processes may stay busy, with no new call dispatched, before another is forked.
+
+A fork takes about this long, and most calls finish sooner. The spare is forked before it is needed, so that no call
+waits.
+"""
 IDLE_S = 60.0
-"""The last one stays; others that have had no call for so long end."""
+"""The idle time after which a warm process exits. One is always kept."""
 
 _READ_BYTES = 64 * 1024
 _INT = struct.Struct("i")
@@ -63,11 +67,11 @@ _execution = msgspec.msgpack.Decoder(AgentCommand)
 class _Child:
     pid: int
     run_id: int = 0
-    """0: a warm process without a call."""
+    """0 for an idle warm process."""
     outputs: list[int] = field(default_factory=list)
-    """Kept open for the case that the executor dies."""
+    """The read ends of the agent's output pipes, kept open in case the executor dies."""
     channel: socket.socket | None = None
-    """Of a warm process; None when it takes no more calls."""
+    """The socket to a warm process, or None once it accepts no more calls."""
     imports: int = 0
     """How many modules the worker had imported when it forked this one."""
     free_since: float = 0.0
@@ -76,7 +80,7 @@ class _Child:
 
 @dataclass(frozen=True, slots=True)
 class _Call:
-    """What is to run in a warm process."""
+    """An agent invocation and its file descriptors."""
 
     run_id: int
     for_agent: Sequence[int]
@@ -84,12 +88,15 @@ class _Call:
 
 
 def main(descriptor: int) -> None:
-    """Serve the executor whose socket is `descriptor` until it is gone, then wait for the agents."""
+    """Run the worker process that launches agents for the executor.
+
+    `descriptor` is the socket to the executor. After the executor disconnects, wait for the remaining agents to finish.
+    """
     follow_rotation()
     control = socket.socket(fileno=descriptor)
-    # agents and the daemons that they start must not hold it: its end is how death is noticed on both sides
+    # Agents and their daemons must not inherit the socket, because each side detects the other's death by EOF.
     control.set_inheritable(False)
-    become_ordinary()
+    reset_priority()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.chdir("/")
     os.umask(0o022)
@@ -98,27 +105,27 @@ def main(descriptor: int) -> None:
     worker = AgentWorker(control)
     with contextlib.suppress(ConnectionError):
         worker.serve()
-    worker.outlive()
+    worker.drain_agents()
 
 
 class AgentWorker:
-    """Owns the processes of the agents.
+    """Starts and reaps agent processes, and keeps a pool of them for reuse.
 
-    A warm process gets a call only after the executor has said that it is done with the one before (FREE): until then
-    a signal that is meant for that one may be on its way.
+    A process is reused only after the executor has sent a FREE message for its previous call. Otherwise a late signal
+    meant for that call could hit the next one.
     """
 
     def __init__(self, control: socket.socket) -> None:
         self._control = control
         self._children: dict[int, _Child] = {}
-        """By pidfd."""
+        """All child processes, keyed by pidfd."""
         self._channels: dict[int, _Child] = {}
         """Warm processes by their channel's descriptor."""
         self._free: list[_Child] = []
         self._at_home: dict[str, _Child] = {}
-        """Free ones that serve one home; they end by themselves with it."""
+        """Idle dedicated processes, keyed by `home`. Each exits when its container does."""
         self._done: dict[int, _Child] = {}
-        """Warm processes whose call has ended, by its run id, until it is over for the executor as well."""
+        """Warm processes that finished a call and await the executor's FREE or SPOILT, keyed by run id."""
         self._waiting: deque[_Call] = deque()
         self._imports = 0
         self._moved_on = time.monotonic()
@@ -127,10 +134,10 @@ class AgentWorker:
         self._poller.register(control, select.POLLIN)
 
     def serve(self) -> None:
-        """Carry out requests. Raises ConnectionError when the executor is gone."""
+        """Process the executor's requests. Raise `ConnectionError` when it disconnects."""
         while True:
             for fd, _ in self._poller.poll(self._pause_ms()):
-                # one that was closed in this turn may be another's by now: nothing here waits for what it expects
+                # A descriptor may have been closed and reused in this iteration, so no handler may block on it.
                 if fd == self._control.fileno():
                     self._requested()
                 elif fd in self._channels:
@@ -138,19 +145,19 @@ class AgentWorker:
                 elif fd in self._children:
                     self._reap(fd)
             if self._free:
-                self._thin_out()
+                self._retire_idle()
             elif self._pause_ms() == 0:
-                if self._is_heard() or not self._channels:
+                if self._executor_is_caught_up() or not self._channels:
                     self._fork()
                 else:
                     self._moved_on = time.monotonic()
 
-    def outlive(self) -> None:
-        """The executor is gone: read for the agents that are left, until they have ended."""
+    def drain_agents(self) -> None:
+        """After the executor has exited, discard the remaining agents' output until they finish."""
         for call in self._waiting:
             _close_all([*call.for_agent, *call.outputs])
         for child in list(self._channels.values()):
-            self._let_go(child)
+            self._retire(child)
         poller = select.poll()
         for pidfd, child in self._children.items():
             for fd in (pidfd, *child.outputs):
@@ -161,51 +168,54 @@ class AgentWorker:
                     for ended in (fd, *self._children[fd].outputs):
                         with contextlib.suppress(KeyError):
                             poller.unregister(ended)
-                    self._bury(fd)
+                    self._collect_status(fd)
                     break  # descriptors that were polled may be closed now
                 if not os.read(fd, _READ_BYTES):
                     poller.unregister(fd)
 
-    # what the executor says
+    # Requests from the executor
 
     def _requested(self) -> None:
-        data, descriptors = warm_process.receive(self._control, REQUEST.size + MODULE_BYTES)
+        data, descriptors = python_agent_process.receive(self._control, REQUEST.size + MODULE_BYTES)
         if not data:
             raise ConnectionResetError
         kind, run_id = REQUEST.unpack_from(data)
         if kind in (FREE, SPOILT):
             if (child := self._done.pop(run_id, None)) is None:
-                return  # it has ended
+                return  # The process has exited.
             if kind == FREE:
                 self._set_free(child)
             else:
-                self._let_go(child)
+                self._retire(child)
             return
-        if len(descriptors) != DESCRIPTORS:  # there was no room for them
+        if len(descriptors) != DESCRIPTORS:  # The file descriptor limit was reached.
             _close_all(descriptors)
             self._reply(FAILED, run_id, 0, errno.EMFILE)
             return
         module, _, home = data[REQUEST.size :].decode().partition(":")
         call = _Call(run_id, descriptors[:FOR_AGENT], descriptors[FOR_AGENT:])
         if home:
-            self._call_at_home(call, module, home)
+            self._run_in_dedicated_process(call, module, home)
             return
         if _import(module):
             self._imports += 1
             for child in list(self._free):
-                self._let_go(child)
+                self._retire(child)
         if module or not self._start_program(call):
             self._waiting.append(call)
-            self._hand_out()
+            self._dispatch()
 
     def _start_program(self, call: _Call) -> bool:
-        """False when it takes a process of ours to become this program."""
+        """Start an external agent program directly.
+
+        Return False if that is not possible, in which case the caller must fork a Python process to execute it.
+        """
         request, *standard, waits = call.for_agent
         wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
-        if not program_start.is_simple(wanted):
+        if not agent_spawn.can_spawn_via_shell(wanted):
             return False
         try:
-            pid = program_start.begin(wanted, standard, waits)
+            pid = agent_spawn.begin(wanted, standard, waits)
         except OSError as error:
             self._fail(call, error)
             return True
@@ -214,10 +224,10 @@ class AgentWorker:
         self._reply(BEGUN, call.run_id, pid, 0)
         return True
 
-    def _call_at_home(self, call: _Call, module: str, home: str) -> None:
+    def _run_in_dedicated_process(self, call: _Call, module: str, home: str) -> None:
         for output in call.outputs:
-            os.fchmod(output, 0o666)  # a script of any user may open its own by name, as `>/dev/stderr` does
-        if (child := self._at_home.pop(home, None)) is not None and self._give(child, call):
+            os.fchmod(output, 0o666)  # A script of any user may reopen its output, as in `>/dev/stderr`.
+        if (child := self._at_home.pop(home, None)) is not None and self._assign(child, call):
             return
         _import(module)
         try:
@@ -226,10 +236,10 @@ class AgentWorker:
             self._fail(call, error)
             return
         child.home = home
-        with contextlib.suppress(OSError):  # as it does itself; a signal to its group may come sooner
+        with contextlib.suppress(OSError):  # The child does this too, but a group signal could arrive first.
             os.setpgid(child.pid, child.pid)
-        if not self._give(child, call):
-            self._fail(call, OSError(errno.ESRCH, "it has ended"))
+        if not self._assign(child, call):
+            self._fail(call, OSError(errno.ESRCH, "the process has exited"))
 
     def _reply(self, kind: bytes, run_id: int, pid: int, detail: int) -> None:
         self._control.send(REPLY.pack(kind, run_id, pid, detail))
@@ -241,32 +251,40 @@ class AgentWorker:
     # warm processes
 
     def _pause_ms(self) -> int | None:
-        """How long there need not be more warm processes, or fewer; None: until something happens."""
+        """Return the milliseconds until the pool of agent processes next needs to grow or shrink, or None if no such
+        change is scheduled.
+        """
         if not self._free:
             if not self._channels and self._waiting:
                 return 0
             if not self._imports and not self._waiting:
-                return None  # many clusters have no agents of ours
-            until = self._moved_on + PATIENCE_S
+                return None  # Many clusters use no built-in agents.
+            until = self._moved_on + FORK_DELAY_S
         elif len(self._free) > 1:
             until = self._free[0].free_since + IDLE_S
         else:
             return None
         return max(0, math.ceil((until - time.monotonic()) * 1000))
 
-    def _is_heard(self) -> bool:
-        """Whether the executor has read what it was told. Else it is behind, and another process would wait as well."""
+    def _executor_is_caught_up(self) -> bool:
+        """Return whether the executor has read all of this worker's replies.
+
+        If it has not, the executor is the bottleneck, and adding agent processes to the pool would not help.
+        """
         unread = fcntl.ioctl(self._control, termios.TIOCOUTQ, bytes(_INT.size))
         return _INT.unpack(unread) == (0,)
 
-    def _thin_out(self) -> None:
-        """Those at the front have been free for longest, as the last one is always taken."""
+    def _retire_idle(self) -> None:
+        """End the pooled agent processes that have been idle for too long.
+
+        The idle list is ordered with the longest-idle process first.
+        """
         while len(self._free) > 1 and self._free[0].free_since + IDLE_S <= time.monotonic():
-            self._let_go(self._free[0])
+            self._retire(self._free[0])
 
     def _fork(self) -> None:
         try:
-            child = self._new_process(warm_process.serve)
+            child = self._new_process(python_agent_process.serve)
         except OSError as error:
             self._moved_on = time.monotonic()
             if self._waiting:
@@ -275,7 +293,7 @@ class AgentWorker:
         self._set_free(child)
 
     def _new_process(self, serve: Callable[[socket.socket], NoReturn]) -> _Child:
-        """Raises OSError."""
+        """Fork a process that runs `serve`. Raise `OSError` on failure."""
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
             pid = os.fork()
@@ -296,22 +314,22 @@ class AgentWorker:
     def _set_free(self, child: _Child) -> None:
         if child.home:
             if child.channel is None or self._at_home.setdefault(child.home, child) is not child:
-                self._let_go(child)
+                self._retire(child)
         elif child.imports < self._imports:
-            self._let_go(child)  # it would have to import what later ones have
+            self._retire(child)  # It lacks modules that newer processes have preloaded.
         elif child.channel is not None:
             child.free_since = time.monotonic()
             self._free.append(child)
-            self._hand_out()
+            self._dispatch()
 
-    def _hand_out(self) -> None:
-        """Give calls to processes as long as there are both."""
+    def _dispatch(self) -> None:
+        """Assign the queued agent calls to idle processes in the pool."""
         while self._waiting and self._free:
-            if self._give(self._free.pop(), self._waiting[0]):
+            if self._assign(self._free.pop(), self._waiting[0]):
                 self._moved_on = time.monotonic()
 
-    def _give(self, child: _Child, call: _Call) -> bool:
-        """False: it takes no more calls, or somebody has killed it; its end is noticed."""
+    def _assign(self, child: _Child, call: _Call) -> bool:
+        """Send an agent call to a pooled process. Return False if the process has exited or accepts no more calls."""
         assert child.channel is not None
         try:
             socket.send_fds(child.channel, [b"c"], call.for_agent)
@@ -325,7 +343,7 @@ class AgentWorker:
         return True
 
     def _call_ended(self, child: _Child) -> None:
-        """A warm process has said how its call ended, or says no more."""
+        """Handle the result of an agent call from a pooled process, or the closing of that process's socket."""
         assert child.channel is not None
         try:
             word = child.channel.recv(1)
@@ -334,7 +352,7 @@ class AgentWorker:
         except ConnectionError:
             word = b""
         if not word:
-            self._let_go(child)
+            self._retire(child)
             return
         run_id, child.run_id = child.run_id, 0
         _close_all(child.outputs)
@@ -342,8 +360,8 @@ class AgentWorker:
         self._done[run_id] = child
         self._reply(ENDED, run_id, child.pid, word[0] << 8)
 
-    def _let_go(self, child: _Child) -> None:
-        """It ends when its call does, if it has one."""
+    def _retire(self, child: _Child) -> None:
+        """Remove a reusable agent process from the pool. The process exits after its current call."""
         if child.channel is not None:
             self._poller.unregister(child.channel)
             del self._channels[child.channel.fileno()]
@@ -354,7 +372,7 @@ class AgentWorker:
         if self._at_home.get(child.home) is child:
             del self._at_home[child.home]
 
-    # ends
+    # Process exits
 
     def _watch(self, child: _Child) -> None:
         pidfd = os.pidfd_open(child.pid)
@@ -362,18 +380,21 @@ class AgentWorker:
         self._poller.register(pidfd, select.POLLIN)
 
     def _reap(self, pidfd: int) -> None:
-        """A process has ended; what the executor is told."""
+        """Reap a child process that has exited.
+
+        If it was running an agent call, send its exit status to the executor.
+        """
         if os.waitid(os.P_PIDFD, pidfd, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
             return
         child = self._children[pidfd]
-        self._let_go(child)
+        self._retire(child)
         self._poller.unregister(pidfd)
-        status = self._bury(pidfd)
+        status = self._collect_status(pidfd)
         if child.run_id:
             self._reply(ENDED, child.run_id, child.pid, status)
 
-    def _bury(self, pidfd: int) -> int:
-        """Its wait status."""
+    def _collect_status(self, pidfd: int) -> int:
+        """Wait for a child, close its descriptors and return its wait status."""
         child = self._children.pop(pidfd)
         _, status = os.waitpid(child.pid, 0)
         _close_all([pidfd, *child.outputs])
@@ -386,13 +407,13 @@ def _close_all(descriptors: Sequence[int]) -> None:
 
 
 def _import(module: str) -> bool:
-    """Have an agent of ours in memory before the fork: only its first run, a probe as a rule, pays for that.
+    """Import a built-in agent before forking, so that only its first run pays for the import.
 
-    False: it was there already.
+    Return False if there was nothing to import.
     """
     if not module or module in sys.modules:
         return False
-    with contextlib.suppress(ImportError, OSError):  # said where it runs
+    with contextlib.suppress(ImportError, OSError):  # The agent's process reports the error.
         loaded = importlib.import_module(module)
         if hasattr(loaded, "warm_up"):
             loaded.warm_up()

@@ -1,37 +1,37 @@
-"""The client side of the lrmd socket, for asyncio programs. It holds no policy: no retry, no request numbers."""
+"""An asyncio client for the lrmd socket. Retries and request numbering are left to the caller."""
 
 from collections.abc import AsyncIterator
 
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport import unix_sockets
 from lrmd.messages import ControllerToExecutor, ExecutorToController
 from lrmd.wire import decode_from_executor, encode
 
 
 class ExecutorClient:
-    """One connection to the executor of this node.
+    """A connection to this node's executor (lrmd).
 
-    The controller sends `Hello("crmd")` first; that is taken from root and the daemons' user only. Everybody else is a
-    tool, which may list agents and ask for meta-data and validate-all; it may leave out Hello.
+    The controller identifies itself by sending `Hello("crmd")`, which is accepted only from root and the user that the
+    cluster daemons run as. Any other client is treated as a command-line tool. Tools need not send `Hello`, and may
+    only list agents and run their meta-data and validate-all actions.
     """
 
-    def __init__(self, connection: unix.Connection) -> None:
+    def __init__(self, connection: unix_sockets.Connection) -> None:
         self._connection = connection
 
     @classmethod
     async def connect(cls, directories: NodeDirectories) -> "ExecutorClient":
         """Connect once. Raises OSError when lrmd does not run."""
-        return cls(await unix.connect(directories.lrmd_socket))
+        return cls(await unix_sockets.connect(directories.lrmd_socket))
 
     def send(self, message: ControllerToExecutor) -> None:
-        """Queue one message; never waits. Lost without a sign when lrmd is gone: `events` ends then."""
+        """Queue a message without blocking. If lrmd has exited, the message is dropped and `events` ends."""
         self._connection.send(encode(message))
 
     async def events(self) -> AsyncIterator[ExecutorToController]:
-        """What lrmd says, in order, until the connection ends. Raises MalformedExecutorMessage."""
+        """Yield the executor's messages until the connection closes. May raise `MalformedExecutorMessage`."""
         while (payload := await self._connection.receive()) is not None:
             yield decode_from_executor(payload)
 
     def close(self) -> None:
-        """End the connection."""
         self._connection.close()

@@ -1,4 +1,4 @@
-"""The executor's shell: sockets, timers, files and processes become events of the core, its effects are performed."""
+"""The executor's I/O layer, which feeds socket, timer and process events to the core and performs its effects."""
 
 import asyncio
 import contextlib
@@ -14,28 +14,29 @@ from typing import IO, Any, assert_never
 
 import msgspec
 
-from ipc import unix
 from ipc.agent_classes import WITH_PARAMETERS
-from ipc.directories import NodeDirectories
-from ipc.note import Note, render
-from ipc.output import reopen_output
-from ipc.reboot import WATCHDOG_VARIABLE, reboot_machine
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note, render
+from ipc.log.rotation import reopen_output
+from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
-from ipc.system_log import FACILITY_VARIABLE, SystemLog
+from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
-from lrmd.actions import RELOADS, STONITH
+from ipc.transport import unix_sockets
+from lrmd.action_types import RELOAD_SERVICE, RELOADS, STONITH
 from lrmd.agent_environment import exit_reason
+from lrmd.agent_error_output import error_lines, has_failed
+from lrmd.agent_finder import AgentFinder
+from lrmd.agent_log_errors import logged_problems, logged_reason
+from lrmd.agent_metadata import NEED_TRAITS, RELOAD
 from lrmd.agent_path import installed_commands, provide_commands
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, ProcessEnd, signal_group
-from lrmd.agent_queries import FIRST_QUESTION, ToolQuestions, ToolRun
-from lrmd.agent_traits import NEED_TRAITS, RELOAD
-from lrmd.agents import AgentFinder
-from lrmd.class_codes import to_ocf
+from lrmd.agent_queries import FIRST_QUERY_ID, ToolQueries, ToolRun
+from lrmd.agent_timeouts import DEFAULT_TIMEOUT_MS
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
-from lrmd.clients import ExecutorClients
-from lrmd.containers.hosted import TOOL_RUNS, HostedContainers, described_as
-from lrmd.error_lines import error_lines, has_failed
+from lrmd.client_connections import ExecutorClients
+from lrmd.containers.manager import TOOL_RUNS, HostedContainers, metadata_key
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -65,14 +66,13 @@ from lrmd.events import (
     ViewChanged,
 )
 from lrmd.executor import Executor
-from lrmd.kept_secrets import KeptSecrets
-from lrmd.logged_reason import logged_problems, logged_reason
+from lrmd.exit_code_mapping import to_ocf
+from lrmd.failed_service_logs import log_command, read_log, whole_lines
 from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
-from lrmd.run_directory import RunDirectory
-from lrmd.running_agents import DEFAULT_TIMEOUT_MS
-from lrmd.service_log import log_command, read_log, whole_lines
+from lrmd.metadata_cache import LIMIT_S, MetadataCache, is_metadata_run
+from lrmd.saved_secrets import SavedSecrets
+from lrmd.saved_state_files import RunDirectory
 from lrmd.supervisor_link import SupervisorLink
-from lrmd.traits_cache import LIMIT_S, TraitsCache, is_own
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05
@@ -82,10 +82,13 @@ EXIT_LOCKED = 75
 
 
 class ExecutorDaemon:
-    """One executor process. Events are handled one after the other, in the order in which they came."""
+    """The executor daemon. It handles events one at a time, in order of arrival."""
 
     def __init__(self, directories: NodeDirectories, environ: Mapping[str, str]) -> None:
-        """Start the worker at once: it warms up while the rest gets ready."""
+        """Create the executor daemon.
+
+        The worker process that launches agents is started first, so that it initialises while the rest is being set up.
+        """
         self._system_log = SystemLog("lrmd", environ.get(FACILITY_VARIABLE, ""))
         self._processes = AgentProcesses(self._begun, self._agent_ended, self._agent_lost)
         self._processes.start_worker()
@@ -96,36 +99,42 @@ class ExecutorDaemon:
         commands = provide_commands(directories.run / "commands", installed_commands())
         self._finder = AgentFinder(directories, commands, environ)
         self._finder.provide_state_directory()
-        self._secrets = KeptSecrets(self._finder, self._run)
-        self._questions = ToolQuestions(
+        self._secrets = SavedSecrets(self._finder, self._run)
+        self._questions = ToolQueries(
             self._finder, self._begin_question, self._end_question, may_change_user=os.geteuid() == 0
         )
-        self._clients = ExecutorClients(self._controller_said, self._controller_changed, self._questions, self._log)
-        self._supervisor = SupervisorLink(directories, self._supervisor_said, self._supervisor_changed)
-        self._traits = TraitsCache(self._ask_for_traits, self._no_traits)
+        self._clients = ExecutorClients(
+            self._on_controller_message, self._controller_changed, self._questions, self._log
+        )
+        self._supervisor = SupervisorLink(directories, self._on_supervisor_message, self._supervisor_changed)
+        self._traits = MetadataCache(self._ask_for_traits, self._no_traits)
         self._containers = HostedContainers(
-            directories, self._finder.base, self._processes, self._signal, lambda name: self._take(ContainerDied(name))
+            directories,
+            self._finder.base,
+            self._processes,
+            self._signal,
+            lambda name: self._handle(ContainerDied(name)),
         )
         self._behind: dict[int, list[Callable[[], None]]] = {}
-        """By the run id of a container's monitor: what gives the results from inside that wait for it."""
+        """Callbacks that deliver results from inside a container, keyed by the container monitor that they wait for."""
         self._log_readers: set[asyncio.Task[str]] = set()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._noted: dict[int, NoteOperation] = {}
-        """By run id, until the note is cleared."""
+        """The operations in flight, keyed by run id."""
         self._groups: dict[int, int] = {}
-        """Run id to the pid that leads its process group, until the note is cleared."""
+        """The process group of each operation in flight, keyed by run id."""
         self._early_signals: dict[int, int] = {}
-        """Run id to the signal that came before its pid was known."""
+        """Signals requested before the run's pid was known, keyed by run id."""
         self._signalled: set[int] = set()
-        """Run ids whose process group was sent a signal, until the note is cleared."""
+        """The ids of the runs in flight whose process group was signalled."""
         self._queue: deque[Event] = deque()
         self._handling = False
         self._ended: asyncio.Future[int] | None = None
 
     async def serve(self, *, stop_all: bool = False) -> int:
-        """Run until the core or a signal ends the process, and return the exit code.
+        """Run the executor until it decides to exit or a signal ends it, and return the exit code.
 
-        With `stop_all`, stop all resources instead of connecting to a supervisor.
+        With `stop_all`, only stop all resources, without connecting to the heartbeat daemon.
         """
         loop = asyncio.get_running_loop()
         self._ended = loop.create_future()
@@ -139,10 +148,10 @@ class ExecutorDaemon:
         for run_id, pid in alive.items():
             self._groups[run_id] = pid
         self._containers.resume(recovered.active_order)
-        self._take(recovered)
+        self._handle(recovered)
         for run_id, pid in alive.items():
             self._watch(run_id, pid, self._leftover_gone)
-        server = await unix.serve(self._directories.lrmd_socket, self._clients.serve)
+        server = await unix_sockets.serve(self._directories.lrmd_socket, self._clients.serve)
         supervisor = asyncio.create_task(self._stop_all() if stop_all else self._supervisor.follow())
         supervisor.add_done_callback(self._link_ended)
         try:
@@ -150,37 +159,43 @@ class ExecutorDaemon:
         finally:
             supervisor.cancel()
             server.close()
-            self._end_unnoted()
+            self._kill_unrecorded()
             self._processes.close()
 
     async def _stop_all(self) -> None:
-        self._take(StopEverything("the previous executor and its supervisor have died"))
+        self._handle(StopEverything("the previous executor and its supervisor have died"))
 
     def _reopen_logs(self) -> None:
-        """The log file was renamed."""
+        """Reopen the log file after log rotation."""
         reopen_output()
         self._processes.reopen_logs()
 
     def _link_ended(self, task: "asyncio.Task[None]") -> None:
-        """An error in there is a programming error: it ends the process, and the supervisor starts another."""
+        """Make the executor exit if the asyncio task that talks to the heartbeat daemon has raised an exception.
+
+        Such an exception is a bug. The heartbeat daemon then starts a new executor.
+        """
         error = None if task.cancelled() else task.exception()
         if error is not None and self._ended is not None and not self._ended.done():
             self._ended.set_exception(error)
 
     def _crashed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """An error in a callback leaves effects half performed: better a new executor that settles what is left."""
+        """Make the executor exit after an uncaught exception in an event loop callback.
+
+        An event may have been only partly handled, so a new executor must recover from the saved state.
+        """
         error = context.get("exception") or RuntimeError(context["message"])
         if isinstance(error, OSError) and "socket" in context:
-            return  # a connection could not be accepted, which is tried again
+            return  # Accepting a connection failed, and asyncio retries it.
         if self._ended is not None and not self._ended.done():
             self._ended.set_exception(error)
 
     # events
 
-    def _take(self, event: Event) -> None:
+    def _handle(self, event: Event) -> None:
         self._queue.append(event)
         if self._handling:
-            return  # an effect gave rise to it: its turn comes when the effects before it are done
+            return  # An effect raised this event. It is handled after the remaining effects.
         self._handling = True
         try:
             while self._queue:
@@ -189,42 +204,42 @@ class ExecutorDaemon:
         finally:
             self._handling = False
 
-    def _controller_said(self, message: ControllerToExecutor) -> None:
-        self._take(CrmdMessage(message))
+    def _on_controller_message(self, message: ControllerToExecutor) -> None:
+        self._handle(CrmdMessage(message))
 
     def _controller_changed(self, *, connected: bool) -> None:
-        self._take(CrmdConnected() if connected else CrmdGone())
+        self._handle(CrmdConnected() if connected else CrmdGone())
 
-    def _supervisor_said(self, message: SupervisorToChild) -> None:
+    def _on_supervisor_message(self, message: SupervisorToChild) -> None:
         match message:
             case ViewState():
-                self._take(ViewChanged(message))
+                self._handle(ViewChanged(message))
             case StopEverything():
-                self._take(message)
+                self._handle(message)
 
     def _supervisor_changed(self, *, connected: bool) -> None:
-        self._take(SupervisorConnected() if connected else SupervisorGone())
+        self._handle(SupervisorConnected() if connected else SupervisorGone())
 
     def _begun(self, run_id: int, pid: int) -> None:
-        """An agent waits at its gate: write down who it is."""
+        """Record the pid of a new agent process before it is allowed to run."""
         self._groups[run_id] = pid
-        if run_id < FIRST_QUESTION:
-            self._run.note_pid(run_id, pid)
+        if run_id < FIRST_QUERY_ID:
+            self._run.record_pid(run_id, pid)
         if (number := self._early_signals.pop(run_id, None)) is not None:
             signal_group(pid, number)
 
-    def _over(self, run_id: int) -> None:
-        """Nothing is known of a run any more, and so nobody can signal its process."""
+    def _release_run(self, run_id: int) -> None:
+        """Forget an agent process that has finished, so that the executor sends it no further signals."""
         self._groups.pop(run_id, None)
         self._early_signals.pop(run_id, None)
-        self._processes.over(run_id, signalled=run_id in self._signalled)
+        self._processes.release_run(run_id, signalled=run_id in self._signalled)
         self._signalled.discard(run_id)
 
     def _agent_ended(self, end: ProcessEnd) -> None:
-        """An agent's leader has exited."""
-        if end.run_id >= FIRST_QUESTION:
-            self._over(end.run_id)
-            if is_own(end.run_id):
+        """Handle the exit of an agent's main process."""
+        if end.run_id >= FIRST_QUERY_ID:
+            self._release_run(end.run_id)
+            if is_metadata_run(end.run_id):
                 self._traits.ended(end.run_id, end.exit_code or end.signal, end.output)
             elif end.run_id in TOOL_RUNS:
                 self._containers.tool_ended(end)
@@ -250,25 +265,27 @@ class ExecutorDaemon:
         )
         if operation.container and self._waits_for_container(event, operation):
             return
+        if operation.container and (warning := self._containers.seccomp_warning(operation.container)):
+            self._log(warning)
         if operation.resource and (end.signal or has_failed(operation, exit_code)):
-            self._take_failure(event, operation)
+            self._handle_failure(event, operation)
         else:
-            self._take_result(event, operation)
+            self._handle_result(event, operation)
 
-    def _take_failure(self, event: AgentExited, operation: Operation) -> None:
-        """Collect the error output of a failed operation, then pass the result to the core."""
+    def _handle_failure(self, event: AgentExited, operation: Operation) -> None:
+        """Collect the error output of a failed operation, then pass the result to the executor's state machine."""
         pid = self._groups.get(event.run_id, 0)
         sources = [whole_lines(text, OUTPUT_BYTES) for text in (event.output, event.errors)]
         if not operation.container:
             sources.append(logged_problems(self._environ.get("HA_LOGFILE", ""), pid))
         command = log_command(operation, pid, self._environ)
         if not command:
-            self._take_result(event, operation, sources)
+            self._handle_result(event, operation, sources)
             return
-        give: Callable[[], None] = partial(self._take_result, event, operation, sources)
+        give: Callable[[], None] = partial(self._handle_result, event, operation, sources)
         was_killed = event.run_id in self._signalled
         if not was_killed:  # waiting must not turn the failure into a timeout
-            give = _at_the_latest(event, operation, give, percent=90)
+            give = _once_with_deadline(event, operation, give, percent=90)
 
         def log_read(task: asyncio.Task[str]) -> None:
             self._log_readers.discard(task)
@@ -281,17 +298,21 @@ class ExecutorDaemon:
         reader.add_done_callback(log_read)
 
     def _waits_for_container(self, event: AgentExited, operation: Operation) -> bool:
-        """Let the death of a container be told before the failures that it causes: else the DC would try to start
-        something in there, and count that against it."""
+        """Hold back the result of an operation that ran in a container which has died, until the monitor of the
+        container resource has finished.
+
+        Return whether the result was held back. The DC must learn of the container's failure first. Otherwise it would
+        blame the resource inside, and try to restart it in the dead container.
+        """
         if self._containers.watch(operation.container):
             return False
-        self._take(ContainerDied(operation.container))  # again: its last monitor may have begun just before
+        self._handle(ContainerDied(operation.container))  # Repeat, as the last monitor may have begun just before.
         runs = (each for each in self._noted.values() if each.operation.resource == operation.container)
         monitor = next((each.run_id for each in runs if each.operation.interval_ms), None)
         if monitor is None:
             return False
         self._groups.pop(event.run_id, None)
-        self._behind.setdefault(monitor, []).append(_at_the_latest(event, operation, lambda: self._take(event)))
+        self._behind.setdefault(monitor, []).append(_once_with_deadline(event, operation, lambda: self._handle(event)))
         return True
 
     def _logged_reason(self, end: ProcessEnd, operation: Operation, exit_code: int) -> str:
@@ -300,33 +321,37 @@ class ExecutorDaemon:
             self._environ.get("HA_LOGFILE", ""), pid, operation, exit_code, too_late=end.run_id in self._signalled
         )
 
-    def _take_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
-        """Pass a result to the core, after a short wait for the agent's meta-data if the history needs it.
+    def _handle_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
+        """Pass an agent's result to the executor's state machine.
 
-        `sources` is the unmasked error output. The meta-data names the parameters to mask.
+        If the history entry needs the agent's meta-data, wait briefly for it first. `sources` is the agent's raw error
+        output. Secrets in it are masked here, including the parameters that the meta-data marks as private.
         """
-        agent = described_as(operation)
+        agent = metadata_key(operation)
 
-        def take() -> None:
+        def on_loaded() -> None:
             traits = self._traits.traits(agent)
             lines = error_lines(sources, operation, traits) if sources else ()
             recorded = traits if _needs_traits(operation) else None
-            self._take(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
+            self._handle(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
 
         if not _needs_traits(operation):
-            take()
-        elif not self._traits.when_learned(agent, give := _at_the_latest(event, operation, take)):
+            on_loaded()
+        elif not self._traits.when_fetched(agent, give := _once_with_deadline(event, operation, on_loaded)):
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:
-        """Nobody will learn an agent's exit code; when it is gone, that much is known."""
-        if is_own(run_id):
+        """Handle an agent whose exit status is unavailable.
+
+        The executor's state machine is notified once the agent's process has exited.
+        """
+        if is_metadata_run(run_id):
             self._traits.lost(run_id, reason)
             return
         if run_id in TOOL_RUNS:
             self._containers.tool_lost(run_id, reason)
             return
-        if run_id >= FIRST_QUESTION:
+        if run_id >= FIRST_QUERY_ID:
             self._questions.lost(run_id, reason)
             return
         code = OcfExit.UNKNOWN if pid else OcfExit.GENERIC
@@ -337,28 +362,31 @@ class ExecutorDaemon:
         if pid:
             self._watch(run_id, pid, event)
         else:
-            self._take(event(run_id))
+            self._handle(event(run_id))
 
     def _leftover_gone(self, run_id: int) -> Event:
         return LeftoverGone(run_id, int(time.time()))
 
     def _watch(self, run_id: int, pid: int, event: Callable[[int], Event]) -> None:
-        """Take an event when this process, which is not our child, is gone."""
+        """Pass `event` to the executor's state machine when the process `pid` exits.
+
+        This is for processes that are not children of the executor.
+        """
         loop = asyncio.get_running_loop()
         try:
             descriptor = os.pidfd_open(pid)
         except ProcessLookupError:
-            loop.call_soon(lambda: self._take(event(run_id)))
+            loop.call_soon(lambda: self._handle(event(run_id)))
             return
         if not self._run.is_leader_alive(run_id, pid):
-            os.close(descriptor)  # its pid is another process's now
-            loop.call_soon(lambda: self._take(event(run_id)))
+            os.close(descriptor)  # The pid was reused by another process.
+            loop.call_soon(lambda: self._handle(event(run_id)))
             return
 
         def gone() -> None:
             loop.remove_reader(descriptor)
             os.close(descriptor)
-            self._take(event(run_id))
+            self._handle(event(run_id))
 
         loop.add_reader(descriptor, gone)
 
@@ -370,12 +398,12 @@ class ExecutorDaemon:
                 self._spawn(effect)
             case NoteOperation():
                 self._noted[effect.run_id] = effect
-                self._run.note(effect)
+                self._run.record_operation(effect)
             case ClearNote():
                 if (note := self._noted.pop(effect.run_id, None)) is not None:
                     self._secrets.ended(note)
-                self._over(effect.run_id)
-                self._run.clear_note(effect.run_id)
+                self._release_run(effect.run_id)
+                self._run.clear_operation(effect.run_id)
                 for give in self._behind.pop(effect.run_id, ()):
                     give()
             case SignalGroup():
@@ -396,79 +424,92 @@ class ExecutorDaemon:
                 self._run.save_head(effect.head)
             case SaveOrder():
                 self._run.save_order(effect.active_order)
-                self._containers.keep(effect.active_order)
+                self._containers.set_active(effect.active_order)
             case FindAgents():
                 names = self._finder.find(effect.standard, effect.provider)
-                self._take(AgentsFound(effect.request, names))
+                self._handle(AgentsFound(effect.request, names))
             case ToSupervisor():
-                self._tell_supervisor(effect.message)
+                self._send_to_supervisor(effect.message)
             case RebootNode():
                 self._reboot(effect.reason)
             case Note():
                 self._log(effect)
             case EndExecutor():
                 self._run.mark_finished()
-                self._log(Note("notice", "executor.exit", f"The executor ends: {effect.reason}", {"code": effect.code}))
+                self._log(
+                    Note("notice", "executor.exit", f"The executor is exiting: {effect.reason}", {"code": effect.code})
+                )
                 self._end(effect.code)
             case _:
                 assert_never(effect)
 
     def _spawn(self, effect: SpawnAgent) -> None:
         operation = effect.operation
-        if _begins_learning(operation):
-            self._learn(operation)
-        # which action an agent has for a reload is known when its meta-data is
-        is_reload = operation.agent.standard == "ocf" and operation.action in RELOADS
-        if not (is_reload and self._traits.when_learned(described_as(operation), lambda: self._launch(effect))):
+        if _fetches_metadata(operation):
+            self._fetch_metadata(operation)
+        # The name of the reload action comes from the agent's meta-data.
+        is_reload = operation.agent.standard == "ocf" and operation.action in (*RELOADS, RELOAD_SERVICE)
+        if not (is_reload and self._traits.when_fetched(metadata_key(operation), lambda: self._launch(effect))):
             self._launch(effect)
 
     def _launch(self, effect: SpawnAgent) -> None:
         now = int(time.time())
         operation = effect.operation
         if operation.agent.standard == "ocf" and operation.action in RELOADS:
-            action = self._traits.reload_action(described_as(operation)) or RELOAD
+            action = self._traits.reload_action(metadata_key(operation)) or RELOAD
             operation = msgspec.structs.replace(operation, action=action)
         try:
+            if operation.action == RELOAD_SERVICE:
+                self._require_reload_action(operation)
+                operation = msgspec.structs.replace(operation, action="reload")
             operation = self._secrets.fill(self._noted[effect.run_id], operation, effect.secrets_since)
             prepared = self._prepare(self._containers.with_mounts(operation))
             if isinstance(prepared, ImmediateResult):
                 answer = AgentExited(
                     effect.run_id, prepared.exit_code, output=prepared.output, started_at=now, ended_at=now
                 )
-                self._take(answer)
+                self._handle(answer)
                 return
             self._processes.spawn(effect.run_id, prepared, _output_bytes(operation))
         except AgentNotFound as error:
-            self._take(AgentNotRun(effect.run_id, error.exit_code, error.status, str(error), now))
+            self._handle(AgentNotRun(effect.run_id, error.exit_code, error.status, str(error), now))
         except OSError as error:
             reason = f"the agent could not be started: {error.strerror}"
-            self._take(AgentNotRun(effect.run_id, OcfExit.GENERIC, OperationStatus.ERROR, reason, now))
+            self._handle(AgentNotRun(effect.run_id, OcfExit.GENERIC, OperationStatus.ERROR, reason, now))
+
+    def _require_reload_action(self, operation: Operation) -> None:
+        """Raise `AgentNotFound` for an OCF agent that does not advertise `reload`. It might ignore the action."""
+        supported = operation.agent.standard != "ocf" or self._traits.reloads_service(metadata_key(operation))
+        if supported is None:
+            raise AgentNotFound(operation.agent, "the agent's meta-data could not be read", OcfExit.GENERIC)
+        if not supported:
+            raise AgentNotFound(operation.agent, "the agent has no reload action", OcfExit.UNIMPLEMENTED)
 
     def _prepare(self, operation: Operation) -> Launch | ImmediateResult:
         return self._containers.launch(operation) if operation.container else self._finder.prepare(operation)
 
-    def _learn(self, operation: Operation) -> None:
-        """See to it that the agent's meta-data is known when its operation has ended."""
-        agent, container = described_as(operation), operation.container
+    def _fetch_metadata(self, operation: Operation) -> None:
+        """Start reading the agent's meta-data in parallel with its operation, unless it is cached."""
+        agent, container = metadata_key(operation), operation.container
         if container and operation.action == "start":
-            self._traits.forget(agent)  # the container may be of another image by now
+            self._traits.forget(agent)  # The container's image may have changed.
         try:
             question = Operation("", operation.agent, "meta-data", 0, int(LIMIT_S * 1000), {}, container=container)
             launch = self._prepare(question)
         except AgentNotFound:
-            return  # the operation's result says so
+            return  # The operation's own result reports this.
         assert isinstance(launch, Launch), f"meta-data of {agent} needs a process"
-        if run_id := self._traits.learn(agent, launch):
+        if run_id := self._traits.fetch(agent, launch):
             asyncio.get_running_loop().call_later(LIMIT_S, self._traits_overdue, run_id)
 
     def _ask_for_traits(self, run_id: int, launch: Launch) -> None:
         self._processes.spawn(run_id, launch, METADATA_BYTES)
 
     def _traits_overdue(self, run_id: int) -> None:
-        """The limit of a meta-data action; it may have ended long ago."""
-        if self._traits.is_asked(run_id):
+        """Kill a meta-data action that is still running at its timeout."""
+        if self._traits.is_pending(run_id):
             self._signal(SignalGroup(run_id, signal.SIGKILL))
-            self._traits.lost(run_id, f"its meta-data action did not end within {LIMIT_S:g} s")
+            self._traits.lost(run_id, f"the meta-data action timed out after {LIMIT_S:g} s")
 
     def _begin_question(self, run: ToolRun) -> Callable[[], None]:
         self._processes.spawn(run.run_id, run.launch, run.output_bytes, run.user)
@@ -478,14 +519,17 @@ class ExecutorDaemon:
     def _end_question(self, run_id: int) -> None:
         self._signal(SignalGroup(run_id, signal.SIGKILL))
 
-    def _end_unnoted(self) -> None:
-        """No successor would find these: they have no note."""
+    def _kill_unrecorded(self) -> None:
+        """Before the executor exits, kill the agent processes that it has not recorded on disk.
+
+        A restarted executor would not know about them.
+        """
         for run_id, pid in self._groups.items():
-            if run_id >= FIRST_QUESTION:
+            if run_id >= FIRST_QUERY_ID:
                 signal_group(pid, signal.SIGKILL)
 
     def _no_traits(self, agent: AgentName, reason: str) -> None:
-        text = f"{agent}: {reason}; a change of its parameters will restart its resources"
+        text = f"{agent}: {reason}. Without meta-data, any parameter change restarts the resources that use this agent"
         self._log(Note("warning", "agent.metadata", text))
 
     def _signal(self, effect: SignalGroup) -> None:
@@ -507,19 +551,19 @@ class ExecutorDaemon:
             self._set_timer(effect)  # the loop's clock rounds down
             return
         self._timers.pop(effect.name, None)
-        self._take(TimerFired(effect.name))
+        self._handle(TimerFired(effect.name))
 
     def _cancel_timer(self, name: str) -> None:
         if (timer := self._timers.pop(name, None)) is not None:
             timer.cancel()
 
-    def _tell_supervisor(self, state: ExecutorState) -> None:
+    def _send_to_supervisor(self, state: ExecutorState) -> None:
         self._supervisor.send(state)
 
     def _reboot(self, reason: str) -> None:
         device = self._environ.get(WATCHDOG_VARIABLE)
         if not device:
-            text = f"This node should be rebooted, but no watchdog is armed: {reason}"
+            text = f"This node must be rebooted, but no watchdog is armed. Reboot it manually. Reason: {reason}"
             self._log(Note("critical", "node.unclean", text))
             return
         self._log(Note("critical", "node.reboot", f"Rebooting this node: {reason}", {"watchdog": device}))
@@ -534,14 +578,18 @@ class ExecutorDaemon:
         self._system_log.send(os.uname().nodename, note)
         stamp = datetime.now().astimezone().strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
         line = f"{stamp} {os.uname().nodename} lrmd[{os.getpid()}] {render(note)}\n"
-        with contextlib.suppress(OSError):  # a full disk is no reason to leave the resources alone
+        with contextlib.suppress(OSError):  # A full disk must not interrupt resource management.
             os.write(2, line.encode(errors="replace"))
 
 
-def _at_the_latest(
+def _once_with_deadline(
     event: AgentExited, operation: Operation, then: Callable[[], None], percent: int = 50
 ) -> Callable[[], None]:
-    """Do something once: when what is returned is called, or `percent` of the operation's time is over."""
+    """Return a callback that runs `then`, and set a timer to run `then` anyway once `percent` percent of the
+    operation's timeout has passed.
+
+    Whichever comes first takes effect, so `then` runs only once.
+    """
     limit: list[asyncio.TimerHandle] = []
 
     def once() -> None:
@@ -555,37 +603,44 @@ def _at_the_latest(
 
 
 def _is_read_whole(operation: Operation) -> bool:
-    """Whether all of the output counts: meta-data, and what a fence agent tells the fencer, such as a list of nodes."""
+    """Return whether the complete output is needed: for meta-data, and for fence agent replies such as node lists."""
     asked = operation.agent.standard == "stonith" and not operation.resource
     return asked or operation.action in ("meta-data", "metadata")
 
 
 def _output_bytes(operation: Operation) -> int:
-    """How much of its output an agent is judged by. A version 1 script says there whether it runs."""
+    """Return how many bytes of an agent's output to keep.
+
+    Heartbeat version 1 scripts get a higher limit, because the resource's status is parsed from their output.
+    """
     return METADATA_BYTES if _is_read_whole(operation) or operation.agent.standard == "heartbeat" else OUTPUT_BYTES
 
 
 def _needs_traits(operation: Operation) -> bool:
-    """Whether the history says of this operation which parameters need a restart, or are secret."""
+    """Return whether the operation's history entry lists the agent's non-reloadable and private parameters."""
     return bool(operation.resource and operation.agent.standard in WITH_PARAMETERS and operation.action in NEED_TRAITS)
 
 
-def _begins_learning(operation: Operation) -> bool:
-    """Whether the agent's meta-data is read beside it. The probe of a device runs no process, on any node."""
+def _fetches_metadata(operation: Operation) -> bool:
+    """Return whether to run the agent's meta-data action in parallel with this operation.
+
+    For a fence device, this is done only on start, because probing a fence device must not run its agent.
+    """
     is_device = operation.agent.standard == STONITH
     return _needs_traits(operation) and not operation.interval_ms and (not is_device or operation.action == "start")
 
 
 def boottime() -> Milliseconds:
-    """Now, on the clock that goes on while the machine sleeps."""
+    """Return CLOCK_BOOTTIME in milliseconds, which includes time spent in suspend."""
     return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
 def take_lock(directories: NodeDirectories) -> IO[str] | None:
-    """Hold run/lrmd.lock as long as the returned file is open; None when another executor holds it.
+    """Lock lrmd.lock for as long as the returned file is open.
 
-    The lock is what tells a supervisor that an executor of an earlier life is still at work. It is not inherited by
-    agents: what they start may outlive this process by far.
+    Return None if another executor holds the lock. A restarted heartbeat daemon uses the lock to detect that an earlier
+    executor is still running. Agents do not inherit the lock, because the services that they start could hold it after
+    the executor has exited.
     """
     directories.run.mkdir(parents=True, exist_ok=True)
     lock = open(directories.run / "lrmd.lock", "a", encoding="ascii")  # noqa: SIM115
@@ -594,7 +649,7 @@ def take_lock(directories: NodeDirectories) -> IO[str] | None:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             break
         except OSError:
-            # a supervisor that only tries the lock holds it for an instant
+            # A supervisor that tests the lock holds it briefly.
             time.sleep(LOCK_INTERVAL_S if attempt < LOCK_ATTEMPTS - 1 else 0)
     else:
         lock.close()

@@ -1,24 +1,26 @@
-"""The executor's core: one operation at a time in a resource, many resources at once, nothing lost, nothing stale.
+"""The executor's sans-I/O core, which runs operations serially per resource and in parallel across resources.
 
-The rules (docs/design/executor.md says why they are enough):
+docs/design/executor.md gives the safety argument. The rules are:
 
-- Orders are taken from the newest DC alone, whose stamp is on disk first. Without a DC only stops and cancels are.
-- An operation is noted before its agent runs, and its result is saved before it is reported: a successor finds one of
-  the two.
-- A result is repeated to each controller until one acknowledges it.
-- A resource is stopped and probed with the agent and the parameters that it runs with.
-- When the messaging layer dies, everything that may be active is stopped, in reverse order of start.
+- Requests are accepted only from the newest DC, whose stamp is saved first. Without a DC, only stops and cancellations
+  are accepted.
+- An operation is recorded before its agent runs, and its result is saved before it is reported. After a crash, the next
+  executor finds one or the other.
+- A result is resent to each new controller until one acknowledges it.
+- A resource is stopped and probed with the agent and parameters with which it was started.
+- If the messaging layer dies, all possibly active resources are stopped in reverse start order.
 """
 
 from typing import assert_never
 
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
-from lrmd import as_started, assumed_state, results
-from lrmd.actions import BEGINS, CHANGES_STATE, found_stopped, is_probe
-from lrmd.as_started import ExecutionStep
+from lrmd import assumed_resource_state, operation_results, service_reload, start_parameters
+from lrmd.action_types import ACTIVATING, CHANGES_STATE, RELOAD_SERVICE, found_stopped, is_probe
+from lrmd.agent_timeouts import ProcessRun, ProcessRuns, is_run_timer
+from lrmd.emergency_resource_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -42,6 +44,8 @@ from lrmd.events import (
     UnfinishedOperation,
     ViewChanged,
 )
+from lrmd.execution_outcome import ExecutionOutcome
+from lrmd.failure_tolerance import tolerated_after
 from lrmd.messages import (
     Accepted,
     Acknowledge,
@@ -62,36 +66,38 @@ from lrmd.messages import (
     ResourceTable,
     RunOnce,
 )
-from lrmd.one_off_runs import OnceRuns
-from lrmd.operation_queue import Turns, is_delay_timer
-from lrmd.order_checks import OrderGate, Refusal
-from lrmd.outcome import ExecutionOutcome
-from lrmd.recurring_operations import Timetable, is_recurring_timer
-from lrmd.registry import Registry
-from lrmd.resource import Forgetting, JobKind, QueuedOperation, Recurring, ResourceQueue
-from lrmd.running_agents import ProcessRun, ProcessRuns, is_run_timer
-from lrmd.self_stop import Mode, SelfStop, probe_of, stop_of
+from lrmd.one_off_agent_runs import OnceRuns
+from lrmd.operation_queue import OperationQueues, is_delay_timer
+from lrmd.recurring_operations import RecurringSchedule, is_recurring_timer
+from lrmd.resource_registry import Registry
+from lrmd.resource_state import HistoryDeletion, JobKind, QueuedOperation, Recurring, ResourceQueue
 from lrmd.settings import ExecutorSettings
+from lrmd.stale_request_filter import Refusal, RequestGate
+from lrmd.start_parameters import ExecutionStep
 
 _GRACE_TIMER = "self-stop"
 _LEASE_TIMER = "lease"
-_DOUBT_TIMER = "doubt:"
+_SELF_PROBE_TIMER = "doubt:"
 
 
 class Executor:
-    """Takes events, returns effects; see `events` for both and docs/design/executor.md for why it is safe."""
+    """The executor's state machine.
+
+    It performs no I/O itself. It receives events and returns I/O requests (effects) for the daemon to carry out. Both
+    are defined in `lrmd.events`.
+    """
 
     def __init__(self, settings: ExecutorSettings | None = None) -> None:
         self._settings = settings or ExecutorSettings()
-        self._gate = OrderGate()
+        self._gate = RequestGate()
         self._out: list[Effect] = []
         self._registry = Registry(self._out)
         self._runs = ProcessRuns(self._settings.kill_grace_ms, self._settings.stuck_ms)
         self._once = OnceRuns(self._runs)
-        self._turns = Turns(self._out, self._registry, self._runs, self._settings.max_parallel)
-        self._timetable = Timetable(self._out, self._registry, self._turns, self._report)
+        self._turns = OperationQueues(self._out, self._registry, self._runs, self._settings.max_parallel)
+        self._timetable = RecurringSchedule(self._out, self._registry, self._turns, self._report)
         self._leftovers: set[int] = set()
-        """Run ids; only counted, never iterated."""
+        """The run ids inherited from the previous executor. The set is never iterated, so its order is irrelevant."""
         self._self_stop = SelfStop()
         self._stop_at = 0
         self._exiting = False
@@ -99,7 +105,7 @@ class Executor:
         self._attached = False
         self._told: ExecutorState | None = None
         self._wall = 0
-        """Newest wall clock seconds that an event brought; for reports that no process end dates."""
+        """The latest Unix time from any event. It dates reports that do not come from a process exit."""
         self._now = Milliseconds(0)
 
     @property
@@ -109,11 +115,14 @@ class Executor:
 
     @property
     def has_finished(self) -> bool:
-        """Whether a self-stop has run to its end."""
+        """Whether the executor has finished stopping all resources and is exiting."""
         return self._exiting
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Update the executor's state for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
         self._now = now
         match event:
             case AgentExited() | AgentNotRun():
@@ -129,7 +138,7 @@ class Executor:
                 self._attached = False
                 self._disown_requests()
                 if self._self_stop.mode is Mode.GRACE:
-                    self._stop_everything(f"{self._self_stop.reason}, and the controller is gone")
+                    self._stop_everything(f"{self._self_stop.reason}, and the controller has disconnected")
             case ViewChanged():
                 self._view_changed(event.state)
             case SupervisorConnected():
@@ -153,14 +162,14 @@ class Executor:
                 self._leftover_gone(event.run_id)
             case _:
                 assert_never(event)
-        self._begin_what_can()
+        self._start_ready_jobs()
         self._continue_self_stop()
-        self._tell_supervisor()
+        self._update_supervisor()
         effects = list(self._out)
         self._out.clear()
         return effects
 
-    # what the controller says
+    # Messages from the controller
 
     def _message(self, message: object) -> None:
         match message:
@@ -181,25 +190,28 @@ class Executor:
             case ListAgents():
                 self._out.append(FindAgents(message.request, message.standard, message.provider))
             case _:
-                raise AssertionError(f"{type(message).__name__} is no message of a controller")
+                raise AssertionError(f"{type(message).__name__} is not a controller message")
 
     def _greet(self, hello: Hello) -> None:
         if hello.generation > self._registry.generation:
-            self._begin_life(hello.generation)
+            self._begin_incarnation(hello.generation)
         self._report(self._registry.table(self._gate.newest))
         for result in self._registry.unacknowledged():
-            self._report(results.without_request(result))
+            self._report(operation_results.without_request(result))
 
     def _admit(self, message: Execute | Cancel | Forget, *, stops: bool) -> bool:
-        """Whether an order may be carried out; answers with Refused otherwise."""
+        """Return whether the executor accepts a request from the controller.
+
+        If it does not, send the controller a `Refused` reply.
+        """
         refusal = self._refusal(message.stamp, stops=stops)
         if refusal is not None:
             self._report(Refused(message.request, refusal.reason))
             event = "order.stale" if refusal.stale else "order.refused"
-            text = f"An order of {message.stamp.dc or 'the local controller'} was refused: {refusal.reason}"
+            text = f"Rejected a request from {message.stamp.dc or 'the local controller'}: {refusal.reason}"
             self._note("warning", event, text, dc=message.stamp.dc)
             return False
-        if self._self_stop.mode is Mode.NORMAL and self._gate.pass_through(message.stamp):
+        if self._self_stop.mode is Mode.NORMAL and self._gate.record_accepted(message.stamp):
             self._registry.save_head(self._gate.newest)
         return True
 
@@ -211,6 +223,9 @@ class Executor:
     def _execute(self, message: Execute) -> None:
         operation = message.operation
         if not self._admit(message, stops=operation.action == "stop"):
+            return
+        if operation.action == RELOAD_SERVICE:
+            self._reload(message)
             return
         call_id = self._registry.new_call_id(self._gate.newest)
         resource = self._registry.require(operation)
@@ -226,16 +241,30 @@ class Executor:
         self._registry.save(resource)
         self._report(Accepted(message.request, call_id))
 
+    def _reload(self, message: Execute) -> None:
+        resource = self._registry.get(message.operation.resource)
+        if resource is None:
+            self._report(Refused(message.request, "the executor does not run this resource"))
+        elif reason := service_reload.refusal(resource):
+            self._report(Refused(message.request, reason))
+        else:
+            call_id = self._registry.new_call_id(self._gate.newest)
+            operation = service_reload.completed(message.operation, resource)
+            job = QueuedOperation("order", call_id, operation, message.stamp, message.request, self._now)
+            self._turns.add(resource, job)
+            self._registry.save(resource)
+            self._report(Accepted(message.request, call_id))
+
     def _cancel(self, message: Cancel) -> None:
         if not self._admit(message, stops=True):
             return
         resource = self._registry.get(message.resource)
         if resource is not None:
-            # As in the CIB: what a history names, a policy engine takes for going on.
+            # The scheduler assumes that a recurring operation in the history is still active.
             resource.forget_recurring(message.action, message.interval_ms)
         recurring = resource.recurring.get((message.action, message.interval_ms)) if resource else None
         if resource is None or recurring is None:
-            self._report(results.nothing_to_cancel(message, resource.agent if resource else None))
+            self._report(operation_results.nothing_to_cancel(message, resource.agent if resource else None))
             return
         recurring.cancel = message
         self._timetable.end(resource, recurring)
@@ -251,33 +280,36 @@ class Executor:
             self._report(Forgotten(message.request, message.resource))
             return
         self._timetable.end_all(resource)
-        self._turns.add(resource, Forgetting(message.request, message.for_good))
+        self._turns.add(resource, HistoryDeletion(message.request, message.for_good))
 
     def _disown_requests(self) -> None:
-        """Request numbers belong to a connection; what goes on is reported to the next one without."""
+        """Clear the request numbers of unfinished operations when the controller's connection ends or is replaced.
+
+        The numbers are unique only within one connection, so a new controller could mistake them for its own.
+        """
         for resource in self._registry.all():
             resource.disown()
         self._once.disown()
 
-    # what is done
+    # Running operations
 
-    def _begin_what_can(self) -> None:
+    def _start_ready_jobs(self) -> None:
         while (turn := self._turns.next(self._now)) is not None:
             resource, job = turn
-            if isinstance(job, Forgetting):
+            if isinstance(job, HistoryDeletion):
                 self._drop_history(resource, job)
                 continue
-            if job.operation.action in BEGINS:
-                self._registry.begins(resource, job.operation, job.call_id)
-            self._turns.run(resource, job, as_started.first_step(job.operation, resource.started), self._now)
+            if job.operation.action in ACTIVATING:
+                self._registry.record_activation(resource, job.operation, job.call_id)
+            self._turns.run(resource, job, start_parameters.first_step(job.operation, resource.started), self._now)
 
-    def _drop_history(self, resource: ResourceQueue, forgetting: Forgetting) -> None:
+    def _drop_history(self, resource: ResourceQueue, forgetting: HistoryDeletion) -> None:
         if forgetting.with_container:
             self._registry.ended_with_container(resource)
             return
         self._registry.forget(resource, orderer_gone=not forgetting.request, for_good=forgetting.for_good)
-        if self._registry.is_doubtful(resource):
-            self._look_later(resource.name)
+        if self._registry.needs_probe(resource):
+            self._schedule_self_probe(resource.name)
         if forgetting.request:
             self._report(Forgotten(forgetting.request, resource.name))
 
@@ -286,29 +318,35 @@ class Executor:
         run, effects = self._runs.end(event.run_id)
         if run is None:
             return
-        outcome = results.outcome_of(event, run)
+        outcome = operation_results.outcome_of(event, run)
         if (answer := self._once.ended(event, outcome)) is not None:
             self._report(answer)
         if (owner := self._turns.release(event.run_id)) is not None:
             resource, job = owner
             standard = (job.agent or job.operation.agent).standard
             is_active = self._registry.is_active(resource.name)
-            outcome = assumed_state.as_known_here(job.operation, standard, outcome, is_active=is_active)
+            outcome = assumed_resource_state.with_assumed_state(job.operation, standard, outcome, is_active=is_active)
             if not job.reported:
-                step = as_started.next_step(job.step, job.operation, resource.started, outcome)
+                if job.operation.action == RELOAD_SERVICE:
+                    step, outcome = service_reload.after_step(job.step, outcome)
+                else:
+                    step = start_parameters.next_step(job.step, job.operation, resource.started, outcome)
                 if step is not None:
-                    # the note of this step goes first: a successor must find one operation only
+                    # Clear this step's record first, so that a new executor never finds two.
                     self._out += effects
-                    self._go_on(resource, job, step, outcome)
+                    self._run_next_step(resource, job, step, outcome)
                     return
                 self._job_ended(resource, job, job.so_far if job.so_far and outcome.is_known else outcome)
-        # the note goes only when the result is saved: a crash in between must not lose both
+        # Clear the operation's record only after saving its result, so that a crash cannot lose both.
         self._out += effects
 
-    def _go_on(
+    def _run_next_step(
         self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, outcome: ExecutionOutcome
     ) -> None:
-        """A step of a job has ended and another is needed; what a probe has found out so far is kept."""
+        """Run the next step of an operation that needs several agent calls.
+
+        If the operation is a probe, first record the resource state that the previous step found.
+        """
         if is_probe(job.operation):
             self._registry.track(resource, job, outcome)
         job.so_far = outcome if step is ExecutionStep.LOOK else None
@@ -319,12 +357,12 @@ class Executor:
             self._recurring_ended(resource, job, job.recurring, outcome)
             return
         if not outcome.is_known:
-            self._settle(resource, job, outcome.reason, unknown=True)
+            self._report_without_result(resource, job, outcome.reason, unknown=True)
             return
         self._registry.track(resource, job, outcome)
         tells_with_what = is_probe(job.operation) or job.operation.action == "demote"
         if tells_with_what and job.step is ExecutionStep.STARTED and resource.started is not None:
-            job.operation = as_started.as_found(job.operation, resource.started)
+            job.operation = start_parameters.as_found(job.operation, resource.started)
         if found_stopped(job.operation, outcome.exit_code, outcome.status):
             self._timetable.end_all(resource, but_expecting=OcfExit.NOT_RUNNING)
         if not self._registry.is_active(resource.name):
@@ -336,26 +374,26 @@ class Executor:
         self._conclude(resource, job, outcome)
 
     def _forget_inside(self, container: str) -> None:
-        """What ran in a container has ended with it, whatever came of its own stop."""
+        """Discard the state of the resources in a stopped container, even if their own stops failed."""
         for inner in self._registry.inside(container):
             self._timetable.end_all(inner)
-            self._turns.add(inner, Forgetting(0, with_container=True))
+            self._turns.add(inner, HistoryDeletion(0, with_container=True))
             if inner.name in self._self_stop.failed:
                 self._self_stop.failed.remove(inner.name)
 
     def _monitor_now(self, name: str) -> None:
-        """Its agent says what has happened, as it would at the end of the interval."""
+        """Run a resource's recurring operations now instead of at their next interval."""
         if (resource := self._registry.get(name)) is not None:
             for recurring in resource.recurring.values():
                 self._timetable.execute(resource, recurring, self._now)
 
     def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
-        """Save a result, then tell it."""
-        result = results.finished(job, outcome)
+        """Save a finished operation's result, then report it to the controller."""
+        result = operation_results.finished(job, outcome)
         resource.remember(result)
         self._registry.save(resource)
         self._report(result)
-        if (note := results.warning(result, job.agent or result.operation.agent)) is not None:
+        if (note := operation_results.warning(result, job.agent or result.operation.agent)) is not None:
             self._out.append(note)
 
     def _recurring_ended(
@@ -365,22 +403,28 @@ class Executor:
             self._answer_cancel(recurring)
             return
         if not outcome.is_known:
-            self._timetable.execute(resource, recurring, self._now)  # nothing was learnt: once more
+            self._timetable.execute(resource, recurring, self._now)  # The result was lost, so run it again.
             return
-        if (outcome.exit_code, outcome.status) == (recurring.last_exit_code, recurring.last_status):
+        tolerated = tolerated_after(recurring, outcome)
+        recurring.last_run = outcome.started_at
+        if tolerated and tolerated.consecutive:
+            reason = outcome.reason or "the agent returned an error without a reason"
+            outcome = outcome._replace(exit_code=recurring.last_exit_code, status=recurring.last_status, reason=reason)
+        state = (outcome.exit_code, outcome.status, tolerated)
+        if state == (recurring.last_exit_code, recurring.last_status, recurring.tolerated):
             return
-        recurring.last_exit_code, recurring.last_status = outcome.exit_code, outcome.status
+        recurring.last_exit_code, recurring.last_status, recurring.tolerated = state
         job.request = recurring.request
         if recurring.last_change and outcome.started_at <= recurring.last_change:
-            # Its results share a call, so only this time orders them in a history: a failure in the same second as the
-            # success before it, or after the clock was set back, would count as over.
+            # Results of a recurring operation share a call id, so only this time orders them. A failure in the same
+            # second as the previous success, or after the clock was set back, would otherwise appear to be resolved.
             outcome = outcome._replace(started_at=recurring.last_change + 1)
         recurring.last_change = outcome.started_at
         self._conclude(resource, job, outcome)
 
     def _answer_cancel(self, recurring: Recurring) -> None:
         if recurring.cancel is not None:
-            self._report(results.cancelled(recurring.cancel, recurring.call_id, recurring.operation))
+            self._report(operation_results.cancelled(recurring.cancel, recurring.call_id, recurring.operation))
 
     # timers
 
@@ -394,44 +438,54 @@ class Executor:
             self._timetable.timer(name, self._now)
         elif is_delay_timer(name):
             self._turns.timer(name)
-        elif name.startswith(_DOUBT_TIMER):
-            self._look(name.removeprefix(_DOUBT_TIMER))
+        elif name.startswith(_SELF_PROBE_TIMER):
+            self._self_probe(name.removeprefix(_SELF_PROBE_TIMER))
         elif name == _LEASE_TIMER:
-            self._stop_everything("the node's lease has expired, and pacekeeper-remoted does not respond")
+            self._stop_everything(
+                "this remote node's lease (its time-limited permission to run resources) has expired, and "
+                "pacekeeper-remoted does not respond"
+            )
         elif name == _GRACE_TIMER and self._self_stop.mode is Mode.GRACE:
             self._stop_everything(f"{self._self_stop.reason}, and the controller did not stop everything in time")
 
-    def _look_later(self, *names: str) -> None:
-        """The policy engine has what is configured probed at once; of what is not, nobody else would ever hear."""
-        at = Milliseconds(self._now + self._settings.doubt_ms)
-        self._out += [SetTimer(_DOUBT_TIMER + name, at) for name in names]
+    def _schedule_self_probe(self, *names: str) -> None:
+        """Schedule a probe, initiated by the executor itself, of the resources whose state is unknown.
 
-    def _look(self, name: str) -> None:
+        This is needed for resources that were removed from the configuration, which the cluster's scheduler would never
+        probe.
+        """
+        at = Milliseconds(self._now + self._settings.doubt_ms)
+        self._out += [SetTimer(_SELF_PROBE_TIMER + name, at) for name in names]
+
+    def _self_probe(self, name: str) -> None:
         resource = self._registry.get(name)
-        if resource is None or not self._registry.is_doubtful(resource) or self._self_stop.mode is not Mode.NORMAL:
+        if resource is None or not self._registry.needs_probe(resource) or self._self_stop.mode is not Mode.NORMAL:
             return
         if not self._attached or resource.busy:
-            self._look_later(name)
+            self._schedule_self_probe(name)
             return
-        self._order(resource, "self_probe", probe_of(resource, self._settings.self_stop_timeout_ms))
+        self._queue_own_operation(resource, "self_probe", probe_of(resource, self._settings.self_stop_timeout_ms))
 
-    def _order(self, resource: ResourceQueue, kind: JobKind, operation: Operation) -> None:
-        """Have something done that nobody else ordered."""
+    def _queue_own_operation(self, resource: ResourceQueue, kind: JobKind, operation: Operation) -> None:
+        """Queue an operation that the executor initiates itself."""
         call_id = self._registry.new_call_id(self._gate.newest)
         self._turns.add(resource, QueuedOperation(kind, call_id, operation, None, 0, self._now))
 
     def _report_stuck(self, run: ProcessRun) -> None:
-        """Tell the result of an agent that can't be killed; its resource stays blocked until the process is gone."""
+        """Report a timeout for an agent that survived SIGKILL. Its resource stays blocked until the process exits."""
         operation = run.operation
-        text = f"{operation.action} of {operation.resource or operation.agent} outlived SIGKILL; it is waited for"
+        text = (
+            f"{operation.action} of {operation.resource or operation.agent} is still running after SIGKILL. "
+            "Waiting for the process to exit. Check for hung storage or NFS mounts"
+        )
         self._note("critical", "agent.stuck", text, resource=operation.resource, run=run.run_id)
         if (owner := self._turns.owner(run.run_id)) is not None:
             resource, job = owner
             if not job.reported:
-                self._job_ended(resource, job, results.stuck(run, self._now, job.begun_at, self._wall))
+                self._job_ended(resource, job, operation_results.stuck(run, self._now, job.begun_at, self._wall))
                 job.reported = True
 
-    # forgetting, recovery
+    # Recovery after a restart
 
     def _recovered(self, event: Recovered) -> None:
         self._wall = event.at
@@ -444,16 +498,18 @@ class Executor:
                 pending[saved.call_id] = saved
                 if saved.call_id not in noted:
                     job = QueuedOperation("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now)
-                    self._settle(resource, job, "it had not begun when the executor died", unknown=True)
+                    self._report_without_result(
+                        resource, job, "the executor died before the operation started", unknown=True
+                    )
         for leftover in event.leftovers:
             self._adopt(leftover, pending.get(leftover.call_id))
         for resource in self._registry.all():
             for recurring in resource.recurring.values():
                 self._timetable.resume(resource, recurring, self._now)
-        self._look_later(*self._registry.doubtful())
+        self._schedule_self_probe(*self._registry.needing_probe())
 
     def _adopt(self, leftover: UnfinishedOperation, saved: SavedJob | None) -> None:
-        """Wait for what an earlier executor left running, or settle it when it is gone already."""
+        """Wait for an operation that the previous executor started, or report it as lost if it has already exited."""
         operation = leftover.operation
         self._out += self._runs.adopt(leftover.run_id, operation, leftover.started, self._now)
         self._leftovers.add(leftover.run_id)
@@ -461,17 +517,17 @@ class Executor:
             resource = self._registry.get(operation.resource) or self._registry.require(operation)
             recurring = resource.recurring.get((operation.action, operation.interval_ms))
             stamp = saved.stamp if saved else None
-            ordered = saved.operation if saved else operation  # the agent may have been given something else
+            ordered = saved.operation if saved else operation  # The agent may have run with other parameters.
             job = QueuedOperation("leftover", leftover.call_id, ordered, stamp, 0, self._now, recurring=recurring)
             job.begun_at = leftover.started
-            # one whose result was saved only lost the race for its note
+            # If the result was saved, the executor died just before it cleared the operation's record.
             known = leftover.call_id in {each.call_id for each in resource.history.values()}
             job.reported = known and saved is None and not operation.interval_ms
             self._turns.occupy(resource, job, leftover.run_id)
         if not leftover.alive:
             self._leftover_gone(leftover.run_id)
         elif not operation.resource:
-            # a fence agent without anybody who waits for its answer must not act later
+            # Kill an orphaned fence agent, so that it cannot fence a node later.
             self._out += self._runs.give_up(leftover.run_id, self._now)
 
     def _leftover_gone(self, run_id: int) -> None:
@@ -484,26 +540,30 @@ class Executor:
             if job.reported:
                 pass
             elif job.operation.interval_ms == 0:
-                self._settle(resource, job, "the executor died while it ran", unknown=True)
+                self._report_without_result(
+                    resource, job, "the executor died while the operation was running", unknown=True
+                )
             elif job.recurring is not None and not job.recurring.cancelled:
                 self._timetable.execute(resource, job.recurring, self._now)
             elif job.recurring is not None:
                 self._answer_cancel(job.recurring)
         self._out += effects
 
-    def _settle(self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool) -> None:
-        """Report an operation that has no result; `unknown`: only a probe can tell what the resource does now."""
-        result = results.lost(job, reason, self._wall)
+    def _report_without_result(
+        self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool
+    ) -> None:
+        """Report an operation that has no result. With `unknown`, the resource needs a probe to determine its state."""
+        result = operation_results.lost(job, reason, self._wall)
         if unknown:
             self._registry.lost(resource, job.operation)
-            self._look_later(resource.name)
+            self._schedule_self_probe(resource.name)
         resource.await_acknowledgement(result)
         self._registry.save(resource)
         self._report(result)
         text = f"{job.operation.action} of {resource.name} has no result: {reason}"
         self._note("warning", "operation.unknown", text, resource=resource.name)
 
-    # the messaging layer, and stops that nobody ordered
+    # The messaging layer and the self-stop
 
     def _view_changed(self, state: ViewState) -> None:
         self._gate.view = state.number
@@ -511,12 +571,12 @@ class Executor:
             at = self._stop_at = Milliseconds(state.stop_at)
             self._out.append(SetTimer(_LEASE_TIMER, at) if at else CancelTimer(_LEASE_TIMER))
         if state.generation and state.generation != self._registry.generation:
-            self._begin_life(state.generation)
+            self._begin_incarnation(state.generation)
 
-    def _begin_life(self, generation: int) -> None:
+    def _begin_incarnation(self, generation: int) -> None:
         if self._registry.generation:
             self._registry.new_generation()
-            self._look_later(*self._registry.doubtful())
+            self._schedule_self_probe(*self._registry.needing_probe())
         self._registry.generation = generation
         self._registry.save_head(self._gate.newest)
 
@@ -524,10 +584,13 @@ class Executor:
         self._supervised = False
         self._gate.view = 0
         if self._self_stop.mode is not Mode.NORMAL:
-            self._self_stop.leave = frozenset()  # the node did not leave in good order: the peers count on a clean one
+            # The node did not leave cleanly, so its peers assume that nothing runs here.
+            self._self_stop.leave = frozenset()
             return
         reason = "the messaging layer died"
-        self._note("critical", "supervisor.gone", "The messaging layer died: everything on this node is stopped")
+        self._note(
+            "critical", "supervisor.gone", "The messaging layer (heartbeat) died. Stopping all resources on this node"
+        )
         if self._attached:
             self._self_stop.grace(reason)
             at = Milliseconds(self._now + self._settings.self_stop_grace_ms)
@@ -536,48 +599,54 @@ class Executor:
             self._stop_everything(reason)
 
     def _stop_everything(self, reason: str) -> None:
-        """From here on only our own stops run; what waits in a queue is dropped and reported as such."""
+        """Begin stopping all resources without the DC. Queued requests are dropped and reported as not run."""
         if self._self_stop.mode is Mode.STOPPING:
             return
         self._self_stop.begin(reason)
         if self._self_stop.next(self._registry.active) is not None:
-            self._note("warning", "self-stop.begin", f"Stopping everything in reverse order of start: {reason}")
+            self._note("warning", "self-stop.begin", f"Stopping all resources in reverse start order: {reason}")
         self._out.append(CancelTimer(_GRACE_TIMER))
         for resource in self._registry.all():
             self._timetable.end_all(resource)
             while resource.queue:
                 job = resource.queue.popleft()
                 if isinstance(job, QueuedOperation):
-                    self._settle(resource, job, f"not begun: {reason}", unknown=False)
+                    self._report_without_result(
+                        resource, job, f"the operation was not started: {reason}", unknown=False
+                    )
                 elif job.request:
-                    self._report(Forgotten(job.request, resource.name, f"not forgotten: {reason}"))
+                    self._report(
+                        Forgotten(job.request, resource.name, f"the operation history was not cleared: {reason}")
+                    )
 
     def _continue_self_stop(self) -> None:
-        """Stop the next resource when the last one is done; end the process when nothing is left."""
+        """Stop the next resource once the previous stop has finished, and exit when none remain."""
         if self._self_stop.mode is not Mode.STOPPING:
             return
         name = self._self_stop.next(self._registry.active)
         resource = self._registry.get(name) if name is not None else None
         if resource is not None:
             if not resource.busy:
-                self._order(resource, "self_stop", stop_of(resource, self._settings.self_stop_timeout_ms))
+                self._queue_own_operation(resource, "self_stop", stop_of(resource, self._settings.self_stop_timeout_ms))
                 self._registry.save(resource)
-                self._begin_what_can()
-        elif not self._exiting and not len(self._once) and self._turns.are_over:
+                self._start_ready_jobs()
+        elif not self._exiting and not len(self._once) and self._turns.are_drained:
             self._exiting = True
             self._leave_running()
             left = ", ".join(self._self_stop.failed)
             reason = f"{self._self_stop.reason}; not stopped: {left}" if left else self._self_stop.reason
-            self._tell_supervisor()
+            self._update_supervisor()
             self._out.append(EndExecutor(1 if left else 0, reason))
 
     def _leave_running(self) -> None:
-        """What is not stopped here stays known to the next executor, which can't know what became of it meanwhile."""
+        """Before the executor exits with resources left running, mark their state as unknown, so that they are probed
+        after it restarts.
+        """
         left = [name for name in self._registry.active if name in self._self_stop.leave]
         for name in left:
-            self._registry.doubt(name)
+            self._registry.mark_unknown(name)
         if left:
-            text = f"Left running, because they are not managed: {', '.join(left)}"
+            text = f"Unmanaged resources are left running: {', '.join(left)}"
             self._note("notice", "self-stop.left", text, resources=", ".join(left))
 
     def _self_stop_ended(self, resource: ResourceQueue, outcome: ExecutionOutcome) -> None:
@@ -586,14 +655,14 @@ class Executor:
         self._self_stop.failed.append(resource.name)
         resource.unknown = True
         if self._registry.is_active(resource.container):
-            return  # the stop of its container ends it
+            return  # Stopping its container stops it too.
         text = f"{resource.name} could not be stopped: {outcome.reason or f'exit code {outcome.exit_code}'}"
         self._note("critical", "self-stop.failed", text, resource=resource.name, rc=outcome.exit_code)
         self._out.append(RebootNode(f"{text} ({self._self_stop.reason})"))
 
-    # small things
+    # Helpers
 
-    def _tell_supervisor(self) -> None:
+    def _update_supervisor(self) -> None:
         idle = self._registry.is_idle(self._self_stop.leave)
         settled = not self._leftovers and self._self_stop.mode is Mode.NORMAL
         state = ExecutorState(empty=idle and not self._leftovers, settled=settled)

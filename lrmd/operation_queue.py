@@ -1,42 +1,46 @@
-"""Whose turn it is: a resource does one thing at a time, in the order in which it was asked."""
+"""Queues operations so that each resource runs one at a time, in request order."""
 
 from msgspec.structs import replace
 
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
-from lrmd import as_started
-from lrmd.as_started import ExecutionStep
+from lrmd import start_parameters
+from lrmd.agent_timeouts import ProcessRuns
 from lrmd.events import Effect
+from lrmd.failure_tolerance import for_agent
 from lrmd.messages import Operation
-from lrmd.registry import Registry
-from lrmd.resource import Forgetting, QueuedOperation, ResourceQueue
-from lrmd.running_agents import ProcessRuns
+from lrmd.resource_registry import Registry
+from lrmd.resource_state import HistoryDeletion, QueuedOperation, ResourceQueue
+from lrmd.start_parameters import ExecutionStep
 
 _TIMER = "delay:"
 
 
-class Turns:
-    """Owns the queues of the resources, and which run belongs to which resource.
+class OperationQueues:
+    """Starts the operations in the per-resource queues, and tracks which agent process works on which resource.
 
-    Safety: no two agents work on one resource. A job is handed out only where nothing runs, counts as running from that
-    moment on, and `release` alone ends this, when its process is gone. What an earlier executor has left running is put
-    there (`occupy`) before anything new has its turn.
+    It guarantees that two agents never work on the same resource at once. An operation starts only when its resource is
+    idle. The resource then stays busy until the agent has exited and `release` is called. After an executor restart,
+    agents that are still running must be registered with `occupy` before any new operation starts.
     """
 
     def __init__(self, out: list[Effect], registry: Registry, runs: ProcessRuns, max_parallel: int) -> None:
-        """`out` is the executor's list of effects."""
+        """Create the dispatcher for the per-resource operation queues.
+
+        It appends its I/O requests to the list `out`, for the daemon to carry out.
+        """
         self._out = out
         self._registry = registry
         self._runs = runs
         self._max_parallel = max_parallel
         self._startable: dict[str, ResourceQueue] = {}
-        """Resources that may have something to begin, by name, those that have waited longest first."""
+        """Resources that may have a job ready, longest waiting first."""
         self._owners: dict[int, ResourceQueue] = {}
-        """Run id to the resource whose `running` it is."""
+        """Maps each run id to its resource."""
 
-    def add(self, resource: ResourceQueue, job: QueuedOperation | Forgetting) -> None:
-        """Have it done when all that was asked of this resource before is done."""
+    def add(self, resource: ResourceQueue, job: QueuedOperation | HistoryDeletion) -> None:
+        """Append a job to a resource's queue."""
         if isinstance(job, QueuedOperation) and resource.container and not job.operation.container:
             # A controller that stops a resource without a history does not know its container.
             job.operation = replace(job.operation, container=resource.container)
@@ -44,13 +48,13 @@ class Turns:
         if resource.running is None and len(resource.queue) == 1:
             self._startable[resource.name] = resource
 
-    def next(self, now: Milliseconds) -> tuple[ResourceQueue, QueuedOperation | Forgetting] | None:
-        """What is to be done now, for the caller to do at once; None when everything else has to wait."""
+    def next(self, now: Milliseconds) -> tuple[ResourceQueue, QueuedOperation | HistoryDeletion] | None:
+        """Dequeue the next job that can start, or return None. The caller must start it immediately."""
         while self._startable:
             resource = next(iter(self._startable.values()))
             if resource.running is None and resource.queue:
                 job = resource.queue[0]
-                if isinstance(job, Forgetting):
+                if isinstance(job, HistoryDeletion):
                     return resource, resource.queue.popleft()
                 if job.ready_at > now:
                     self._out.append(SetTimer(_TIMER + resource.name, job.ready_at))
@@ -66,36 +70,44 @@ class Turns:
         return None
 
     def timer(self, name: str) -> None:
-        """A timer of ours fired: the first in a queue need not wait any longer."""
+        """Handle the expiry of a start-delay, after which the resource's next job can start."""
         resource = self._registry.get(name.removeprefix(_TIMER))
         if resource is not None:
             self._startable[resource.name] = resource
 
     def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
-        """Run the agent for a job that begins or goes on; all its steps share one time limit."""
-        started = resource.started if step in (ExecutionStep.STARTED, ExecutionStep.LOOK) else None
-        operation = as_started.given(job.operation, step, resource.started)
+        """Start one agent call (`step`) of a queued operation.
+
+        If the operation needs several calls, its timeout covers all of them together.
+        """
+        started = resource.started if step in (ExecutionStep.STARTED, *start_parameters.PROBE_STEPS) else None
+        operation = start_parameters.operation_for_step(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
-            self._note_changes(job.operation, as_started.changed(job.operation, started))
+            self._note_changes(job.operation, start_parameters.changed(job.operation, started))
         job.step, job.agent = step, operation.agent
         secrets_since = started.call_id if started is not None else 0
-        run_id, effects = self._runs.begin(job.call_id, operation, now, job.begun_at, secrets_since)
+        run_id, effects = self._runs.begin(job.call_id, for_agent(operation), now, job.begun_at, secrets_since)
         self.occupy(resource, job, run_id)
         self._out += effects
 
     def occupy(self, resource: ResourceQueue, job: QueuedOperation, run_id: int) -> None:
-        """This run is what the resource does now."""
+        """Mark a resource as busy with the operation `job`, whose agent process is identified by `run_id`."""
         job.run_id = run_id
         resource.running = job
         self._owners[run_id] = resource
 
     def owner(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
-        """The resource that a run belongs to, and the job."""
+        """Return the resource and the operation that the agent process `run_id` is working on, or None if there are
+        none.
+        """
         resource = self._owners.get(run_id)
         return (resource, resource.running) if resource is not None and resource.running is not None else None
 
     def release(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
-        """A run's process is gone: the next in the queue has its turn, unless this job goes on with another run."""
+        """Mark a resource as idle after its agent process `run_id` has exited.
+
+        Return the resource and the operation that was running.
+        """
         owner = self.owner(run_id)
         if owner is not None:
             resource, _ = owner
@@ -105,14 +117,20 @@ class Turns:
         return owner
 
     @property
-    def are_over(self) -> bool:
-        """Whether nothing runs but what was given up and can't be ended."""
+    def are_drained(self) -> bool:
+        """Whether no agent is running, apart from those that survived SIGKILL."""
         return all(resource.is_stuck for resource in self._owners.values())
 
     def _note_changes(self, operation: Operation, changed: tuple[str, ...]) -> None:
-        """Names only: values may be secret."""
+        """Log the names of the parameters that have changed since the resource was started.
+
+        The values are not logged, because they may be secret.
+        """
         if changed:
-            text = f"{operation.resource} is stopped with what it was started with; changed since: {', '.join(changed)}"
+            text = (
+                f"Stopping {operation.resource} with the parameters that it was started with. Parameters "
+                f"changed since then: {', '.join(changed)}"
+            )
             self._out.append(Note("info", "operation.as_started", text, {"resource": operation.resource}))
 
 

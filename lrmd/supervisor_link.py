@@ -7,28 +7,29 @@ from typing import Protocol
 
 import msgspec
 
-from ipc import unix
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.supervision import Attach, ExecutorState, SupervisorToChild
+from ipc.transport import unix_sockets
 
 CONNECT_ATTEMPTS = 100
-"""Attempts to reach the supervisor after our start, before it counts as dead."""
+"""The number of connection attempts at startup before the supervisor is considered dead."""
 CONNECT_INTERVAL_S = 0.05
 
 _decoder: msgspec.msgpack.Decoder[SupervisorToChild] = msgspec.msgpack.Decoder(SupervisorToChild)
 
 
 class SupervisorChanged(Protocol):
-    """Called when the connection stands, and when it has ended."""
+    """A callback for when the connection to the supervisor is established or lost."""
 
     def __call__(self, *, connected: bool) -> None: ...
 
 
 class SupervisorLink:
-    """One connection in a process's life: when it ends, the supervisor died, and a new one starts a new executor.
+    """The executor's connection to its supervisor, the heartbeat daemon.
 
-    So this executor does not attach to a new supervisor: it stops everything, ends and gives the lock free, for which
-    the new supervisor waits before it starts its own.
+    If the connection is lost, the supervisor has died, and the executor does not reconnect. Instead it stops all
+    resources and exits, which releases its lock file. A new supervisor waits for that lock before it starts a new
+    executor.
     """
 
     def __init__(
@@ -40,10 +41,10 @@ class SupervisorLink:
         self._path = directories.heartbeat_socket
         self._on_message = on_message
         self._on_change = on_change
-        self._connection: unix.Connection | None = None
+        self._connection: unix_sockets.Connection | None = None
 
     async def follow(self) -> None:
-        """Connect, attach, listen; returns when the supervisor is gone or can't be reached."""
+        """Connect to the supervisor and deliver its messages. Return when it disconnects or cannot be reached."""
         connection = await self._connect()
         if connection is not None:
             self._connection = connection
@@ -56,14 +57,14 @@ class SupervisorLink:
         self._on_change(connected=False)
 
     def send(self, state: ExecutorState) -> None:
-        """Tell the supervisor, where it is there."""
+        """Send the executor's state to the supervisor, if connected."""
         if self._connection is not None:
             self._connection.send(msgspec.msgpack.encode(state))
 
-    async def _connect(self) -> unix.Connection | None:
+    async def _connect(self) -> unix_sockets.Connection | None:
         for _ in range(CONNECT_ATTEMPTS):
             try:
-                return await unix.connect(self._path)
+                return await unix_sockets.connect(self._path)
             except OSError:
                 await asyncio.sleep(CONNECT_INTERVAL_S)
         return None

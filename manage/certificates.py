@@ -1,6 +1,6 @@
-"""Certificates for clients on other machines and for the nodes that they connect to.
+"""Create and inspect the TLS certificates of nodes, remote clients and the web console.
 
-The only module here that touches `cryptography`.
+This is the only module in `manage` that uses `cryptography`.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 VALID_DAYS = 20 * 365
-"""Who may log in is in a file that can be changed at any time; what expires one night only breaks a cluster's tools."""
+"""Deliberately long. Access is revoked by editing a file, so an expiry would only break tools unexpectedly."""
 BROWSERS_DAYS = 397
-"""Browsers refuse certificates of servers that are valid for longer than 398 days."""
+"""Browsers reject server certificates that are valid for more than 398 days."""
 RENEWED_BEFORE = timedelta(days=30)
-CLOCKS_DIFFER = timedelta(days=1)
+CLOCK_SKEW = timedelta(days=1)
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 """The start of validity of the cluster's internal certificates. A clock that was set back must not lock a node out."""
 
 
-class NotSigned(Exception):
-    """The CA's files can't be used, or what is given is no certificate."""
+class InvalidCertificate(Exception):
+    """A certificate or key is invalid, or the CA's files cannot be used."""
 
 
 def make_ca(organisation: str) -> tuple[bytes, bytes]:
@@ -52,26 +52,21 @@ def make_ca(organisation: str) -> tuple[bytes, bytes]:
 
 
 def issue(ca: bytes, ca_key: bytes, name: str, *, server: bool) -> bytes:
-    """Return a new key and its certificate as PEM, good as a server or as a client and never as both.
-
-    Raises NotSigned.
-    """
+    """Return a new key and certificate as PEM, valid for either a server or a client. Raises `InvalidCertificate`."""
     purpose = ExtendedKeyUsageOID.SERVER_AUTH if server else ExtendedKeyUsageOID.CLIENT_AUTH
     return _issue(ca, ca_key, name, purpose, VALID_DAYS, None)
 
 
 def issue_for_browsers(ca: bytes, ca_key: bytes, names: Sequence[str]) -> bytes:
-    """Return a new key and its certificate as PEM, for a server that browsers call by these names and addresses.
-
-    Raises NotSigned.
+    """Return a new key and HTTPS certificate as PEM for the given host names and addresses. Raises
+    `InvalidCertificate`.
     """
     return _issue(ca, ca_key, names[0][:64], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _alternatives(names))
 
 
-def names_and_end(pem: bytes) -> tuple[list[str], int]:
-    """For which names and addresses the first certificate in the text is, and until when, in seconds since the epoch.
-
-    Raises NotSigned.
+def names_and_expiry(pem: bytes) -> tuple[list[str], int]:
+    """Return the subject alternative names and Unix expiry time of the first certificate. Raises
+    `InvalidCertificate`.
     """
     try:
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
@@ -79,44 +74,49 @@ def names_and_end(pem: bytes) -> tuple[list[str], int]:
     except x509.ExtensionNotFound:
         names = x509.SubjectAlternativeName([])
     except ValueError as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
     return [str(name.value) for name in names], int(known.not_valid_after_utc.timestamp())
 
 
-def check_own(pem: bytes, node: str) -> list[str]:
-    """Look at key and certificate that somebody has made for a node. Returns what browsers will not like.
+def check_custom_certificate(pem: bytes, node: str) -> list[str]:
+    """Validate a user-supplied key and certificate for a node, and return warnings about a name mismatch.
 
-    Raises NotSigned where a server can't use them.
+    Raises `InvalidCertificate` if a server cannot use them.
     """
     begin = pem.find(b"-----BEGIN")
     try:
         key = load_pem_private_key(pem[begin:], None)
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise NotSigned(f"it has no private key and certificate that can be read ({error})") from error
+        raise InvalidCertificate(f"cannot read a private key and a certificate ({error})") from error
     if key.public_key() != known.public_key():
-        raise NotSigned("the key is not that of the first certificate")
-    names, ends = names_and_end(pem)
+        raise InvalidCertificate("the private key does not match the first certificate")
+    names, ends = names_and_expiry(pem)
     if ends < datetime.now(UTC).timestamp():
-        raise NotSigned(f"it ended on {known.not_valid_after_utc:%Y-%m-%d}")
+        raise InvalidCertificate(f"the certificate expired on {known.not_valid_after_utc:%Y-%m-%d}")
     fitting = any(name == node or (name.startswith("*.") and name[1:] == node[node.find(".") :]) for name in names)
-    return [] if fitting else [f"it is not for {node}, but for {', '.join(names) or 'no name that browsers read'}"]
+    return (
+        []
+        if fitting
+        else [f"the certificate is not valid for {node} (subject alternative names: {', '.join(names) or 'none'})"]
+    )
 
 
 def names_in(pem: bytes, ca: bytes) -> list[str]:
-    """The names and addresses of a certificate of `issue_for_browsers`; none where another CA made it, or it ends soon.
+    """Return the subject alternative names of an HTTPS certificate.
 
-    Raises NotSigned where the CA's certificate can't be read.
+    Return an empty list if the certificate must be replaced because it is invalid, expires soon or was not issued by
+    `ca`. Raises `InvalidCertificate` if the CA certificate cannot be read.
     """
     try:
         issuer = x509.load_pem_x509_certificate(ca)
     except ValueError as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
     try:
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
         known.verify_directly_issued_by(issuer)
         names = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (NotSigned, ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
+    except (InvalidCertificate, ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
         return []
     if datetime.now(UTC) + RENEWED_BEFORE > known.not_valid_after_utc:
         return []
@@ -146,9 +146,9 @@ def _issue(
         issuer = x509.load_pem_x509_certificate(ca)
         signer = load_pem_private_key(ca_key, None)
     except (ValueError, TypeError) as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
     if not isinstance(signer, ec.EllipticCurvePrivateKey) or signer.public_key() != issuer.public_key():
-        raise NotSigned("the key is not that of the certificate")
+        raise InvalidCertificate("the private key does not match the certificate")
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     builder = _builder(subject, issuer.subject, key.public_key(), signer.public_key(), days)
@@ -161,18 +161,21 @@ def _issue(
 
 
 def fingerprint(pem: bytes) -> str:
-    """Return the SHA-256 of the first certificate in the text, in hexadecimal. Raises NotSigned."""
+    """Return the SHA-256 fingerprint of the first certificate in PEM data, in hexadecimal.
+
+    Raises `InvalidCertificate`.
+    """
     try:
         return x509.load_pem_x509_certificate(_certificate_in(pem)).fingerprint(hashes.SHA256()).hex()
     except ValueError as error:
-        raise NotSigned(str(error)) from error
+        raise InvalidCertificate(str(error)) from error
 
 
 def _certificate_in(pem: bytes) -> bytes:
-    """What follows a key. Raises NotSigned."""
+    """Return the PEM data from the first certificate onwards, skipping any key. Raises `InvalidCertificate`."""
     begin = pem.find(b"-----BEGIN CERTIFICATE-----")
     if begin < 0:
-        raise NotSigned("there is no certificate in it")
+        raise InvalidCertificate("no PEM certificate was found")
     return pem[begin:]
 
 
@@ -190,7 +193,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - CLOCKS_DIFFER if days <= BROWSERS_DAYS else _EPOCH)
+        .not_valid_before(now - CLOCK_SKEW if days <= BROWSERS_DAYS else _EPOCH)
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer), critical=False)

@@ -1,7 +1,6 @@
-"""Filesystem: mounts a filesystem and unmounts it, with the processes that keep it busy where that is allowed.
+"""Filesystem resource agent: mounts and unmounts a filesystem, optionally killing the processes that keep it busy.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the Filesystem agent in resource-agents, so existing configurations work unchanged.
 """
 
 import errno
@@ -16,108 +15,113 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from ipc.digits import is_number
-from ocf import agent, patience
+from ipc.text.integer_parsing import is_number
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.devices import path_of
-from ocf.machine_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
-from ocf.mount_identity import WantedMount, is_surely_other
-from ocf.mounts import Mount, mounted_at, mounted_below, read_mounts
-from ocf.unmounting import Deadlines, Unmounting, claim_of, last_line
+from ocf.lib import call_timeouts
+from ocf.lib.block_devices import path_of
+from ocf.lib.mount_matching import WantedMount, is_surely_other
+from ocf.lib.mounts import Mount, mounted_at, mounted_below, read_mounts
+from ocf.lib.system_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
+from ocf.lib.unmounting import Deadlines, Unmounting, find_owned_mounts, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
-"""Without a journal; the others look after themselves at the mount."""
+"""Filesystem types without a journal. Other types recover automatically when they are mounted."""
 _SHARED = frozenset({"nfs", "nfs4", "cifs", "smbfs", "gfs2", "ocfs2", "glusterfs", "ceph", "lustre", "tmpfs"})
-"""May be mounted on several nodes at once."""
+"""Filesystem types that several nodes may mount at the same time."""
 _NO_DEVICE = frozenset({"tmpfs", "overlay", "proc", "sysfs", "none", ""})
 _FSCK_FAILED = 4
-"""fsck(8): below it all errors are corrected; from it on some are left, or it could not work."""
+"""The lowest fsck(8) exit status that means uncorrected errors or a failure of fsck itself."""
 
 _STOP_S = 60.0
-"""Where nobody says how long a stop may take."""
+"""The stop timeout to assume if the cluster does not supply one."""
 _FAST_STOP_S = 6.0
 _RESERVE_S = 2.0
-"""What is left of a stop's time, but not more than a third, for finding out and telling why it failed."""
-_LOOK_S = 5.0
-
-
-# The parameters of Filesystem, as configurations in the field use them.
+"""Time reserved for diagnosing and reporting a failed stop. At most a third of the timeout is reserved."""
+_RESOLVE_TIMEOUT_S = 5.0
 
 
 PARAMETERS = (
     Parameter(
         "device",
         "block device",
-        "The block device, an image file (option loop), an NFS export (server:/path), the directory of a bind mount,\n"
-        "or -U and -L with a UUID or label.",
+        "The source to mount: a block device, an image file (with the loop option), an NFS export (server:/path),\n"
+        "the source directory of a bind mount, -U UUID or -L LABEL.",
         required=True,
     ),
-    Parameter("directory", "mount point", "The mount point; it is made where it does not exist.", required=True),
-    Parameter("fstype", "filesystem type", "The type of the filesystem; none for bind mounts.", required=True),
-    Parameter("options", "options", "Options for mount -o; bind and bind,ro work too.", default=""),
+    Parameter("directory", "mount point", "The mount point. It is created if it is missing.", required=True),
+    Parameter("fstype", "filesystem type", "The filesystem type. Use 'none' for bind mounts.", required=True),
+    Parameter(
+        "options", "options", "Options to pass to 'mount -o'. Use 'bind' or 'bind,ro' for a bind mount.", default=""
+    ),
     Parameter(
         "statusfile_prefix",
         "status file prefix",
-        "The name of the status file for monitors of depth 20 begins with this.",
+        "Path prefix, relative to the mount point, of the status file that a monitor of depth 20 writes.",
         default=".Filesystem_status/",
     ),
     Parameter(
         "run_fsck",
         "run_fsck",
-        "Whether to check the filesystem before it is mounted: auto (types without a journal), force, or no.",
+        "Whether to run fsck before mounting: auto (only for filesystems without a journal), force (always) or no.",
         default="auto",
     ),
     Parameter(
         "fast_stop",
         "fast stop",
-        "Give a stop up after six seconds; otherwise it is tried until the stop's time is nearly over.",
+        "Make the stop operation fail if the filesystem cannot be unmounted within six seconds.\nBy "
+        "default, unmounting is retried until shortly before the stop timeout.",
         kind="boolean",
         default="no",
     ),
     Parameter(
         "force_clones",
         "allow running as a clone, regardless of filesystem type",
-        "Allow clones of a local filesystem. Two nodes that mount the same device destroy it.",
+        "Allow a non-cluster filesystem to be cloned. Mounting the same device on two nodes corrupts its data.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "force_unmount",
         "Kill processes before unmount",
-        "Whether processes that use the mount are killed at a stop: true, false, or safe. Processes are found without\n"
-        "touching the filesystem, so true is as safe as safe.",
+        "Whether a stop kills the processes that use the filesystem: true, false or safe. In this "
+        "agent,\n'true' and 'safe' are equivalent, because its search for processes never blocks on a "
+        "hung filesystem.",
         default="true",
     ),
 )
 
 
-# The deeper monitors of Filesystem: whether the disk under a mount still reads and writes, past every cache.
+# In-depth monitors, which bypass the page cache to check that the device can still be read and written.
 
 
 _BLOCK = mmap.PAGESIZE
-"""Direct access wants address, offset and length in multiples of the device's block; none is larger than a page."""
+"""Direct I/O needs its buffer, offset and length aligned to the device's block size, which is at most a page."""
 
 
 def check_by_reading(mount: Mount) -> None:
-    """Read the first block of the mounted filesystem's device. Raises AgentError; without a device nothing is read."""
-    # the device that is mounted, and not what its name means by now
+    """Test a mounted filesystem by reading the first block of its device. Raise AgentError on failure.
+
+    A filesystem without a block device is not tested.
+    """
+    # Use the mounted device. The configured name may refer to another device by now.
     device = mount.source
     try:
         if not stat.S_ISBLK(os.stat(device).st_mode):
             return
         with _opened(device, os.O_RDONLY, direct=True) as descriptor, mmap.mmap(-1, _BLOCK) as block:
             if os.preadv(descriptor, [block], 0) != _BLOCK:
-                fail(Exit.GENERIC, f"{device} can't be read: it is shorter than {_BLOCK} bytes")
+                fail(Exit.GENERIC, f"cannot read {device}: the device is smaller than {_BLOCK} bytes")
     except OSError as error:
         if device.startswith("/"):
-            fail(Exit.GENERIC, f"{device} can't be read: {error.strerror}")
+            fail(Exit.GENERIC, f"cannot read {device}: {error.strerror}")
 
 
 def check_by_file(call: Call, mount: Mount) -> None:
-    """Write a status file through to the disk and read it back from there. Raises AgentError."""
+    """Write a status file to disk and read it back. Raise AgentError on failure."""
     path = status_path(call, mount.directory)
     content = f"{call.instance}\n".encode("utf-8", "surrogateescape")[:_BLOCK].ljust(_BLOCK, b"\0")
-    # a server may refuse direct access, and says so to others than the writer
+    # A file server may reject direct I/O without reporting the error to the writer.
     direct = mount.source.startswith("/")
     try:
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -130,20 +134,20 @@ def check_by_file(call: Call, mount: Mount) -> None:
             block[:] = bytes(_BLOCK)
             with _opened(path, os.O_RDONLY, direct=direct) as descriptor:
                 if os.preadv(descriptor, [block], 0) != _BLOCK or block[:] != content:
-                    fail(Exit.GENERIC, f"{path} does not hold what was written to it")
+                    fail(Exit.GENERIC, f"the data read from status file {path} differs from the data written")
     except OSError as error:
-        fail(Exit.GENERIC, f"{path} can't be written and read: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot write and read back status file {path}: {error.strerror}")
 
 
 def status_path(call: Call, directory: str) -> str:
-    """The status file of this node's instance."""
+    """Return the path of the status file for this resource instance on this node."""
     prefix = call.text("statusfile_prefix") or ".Filesystem_status/"
     return f"{directory}/{prefix}{call.instance}_{socket.gethostname()}"
 
 
 @contextmanager
 def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
-    """A descriptor without the page cache, or with it where the filesystem knows no direct access (EINVAL)."""
+    """Open a file descriptor, falling back to buffered I/O if the filesystem rejects direct I/O with EINVAL."""
     try:
         descriptor = os.open(path, flags | (os.O_DIRECT if direct else 0), 0o644)
     except OSError as error:
@@ -156,24 +160,25 @@ def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
         os.close(descriptor)
 
 
-# ---
+# Agent actions
 
 
 def _directory(call: Call) -> str:
-    """The mount point as the kernel's table names it.
+    """Return the mount point as it appears in the kernel's mount table, with symbolic links resolved.
 
-    It is looked at only when nothing is mounted there, and then not for ever: on a dead server that look would hang.
+    Resolving links can hang on an unresponsive file server. It is therefore skipped if the configured path is already
+    in the mount table, and otherwise limited by a timeout.
     """
     given = os.path.normpath(call.text("directory"))
     if mounted_at(read_mounts(), given) is not None:
         return given
-    return patience.answer(lambda: os.path.realpath(given), _LOOK_S) or given
+    return call_timeouts.call_in_child(lambda: os.path.realpath(given), _RESOLVE_TIMEOUT_S) or given
 
 
 def _wanted(call: Call) -> WantedMount:
     device = call.text("device")
     if _is_bind(call):
-        device = patience.answer(lambda: os.path.realpath(device), _LOOK_S) or device
+        device = call_timeouts.call_in_child(lambda: os.path.realpath(device), _RESOLVE_TIMEOUT_S) or device
     return WantedMount(device, call.text("fstype"), _is_bind(call))
 
 
@@ -192,23 +197,26 @@ def _reject_system_directory(directory: str) -> None:
 
 def _validate(call: Call) -> None:
     if not call.text("directory").startswith("/"):
-        fail(Exit.NOT_CONFIGURED, f"parameter directory: {call.text('directory')!r} is no absolute path")
+        fail(Exit.NOT_CONFIGURED, f"parameter directory: {call.text('directory')!r} is not an absolute path")
     _reject_system_directory(os.path.normpath(call.text("directory")))
     for name, known in (("run_fsck", ("auto", "force", "no")), ("force_unmount", ("true", "false", "safe"))):
         value = call.text(name)
         if value not in known and name == "run_fsck":
-            fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is none of {', '.join(known)}")
+            fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is not one of {', '.join(known)}")
         if name == "force_unmount" and value != "safe":
             call.flag(name)
     cloned = call.meta("clone_max") not in ("", "1")
     shareable = call.text("fstype") in _SHARED or _is_bind(call) or "ro" in _options(call)
     if cloned and not shareable and not call.flag("force_clones"):
         text = f"{call.text('fstype')} on {call.text('device')} must not be mounted on several nodes at once"
-        fail(Exit.NOT_CONFIGURED, f"{text}; force_clones says that it may")
+        fail(Exit.NOT_CONFIGURED, f"{text}. Set force_clones=true only if each node has its own device")
 
 
-def _is_impossible(call: Call) -> bool:
-    """Whether no start can have mounted anything with these parameters. Raises AgentError where that can't be told."""
+def _cannot_have_started(call: Call) -> bool:
+    """Return whether the parameters are so wrong that this resource cannot have mounted anything.
+
+    Raise AgentError if this cannot be determined.
+    """
     if not call.text("directory").startswith("/"):
         return True
     directory = _directory(call)
@@ -219,12 +227,12 @@ def _is_impossible(call: Call) -> bool:
     if call.text("device"):
         return False
     if stacked:
-        fail(Exit.NOT_CONFIGURED, f"parameter device is required: it says whose the mount on {directory} is")
+        fail(Exit.NOT_CONFIGURED, f"parameter device is required to identify the mount on {directory}")
     return True
 
 
 def _monitor(call: Call) -> Exit:
-    if _is_impossible(call):
+    if _cannot_have_started(call):
         return Exit.NOT_RUNNING
     mounts = read_mounts()
     mount = mounted_at(mounts, _directory(call))
@@ -244,17 +252,20 @@ def _start(call: Call) -> Exit:
     mount = mounted_at(mounts, directory)
     if mount is not None:
         if is_surely_other(mount, _wanted(call), mounts):
-            fail(Exit.GENERIC, f"{mount.source} is mounted on {directory} already, not {device}")
+            fail(Exit.GENERIC, f"cannot mount {device}: {mount.source} is already mounted on {directory}")
         if belongs_to_machine(mount, device):
-            fail(Exit.GENERIC, f"the system has mounted {mount.source} on {directory}. Choose another directory")
+            fail(
+                Exit.GENERIC,
+                f"{mount.source} on {directory} is one of the operating system's own mounts. Choose another directory",
+            )
         return Exit.OK
     if hidden := mounted_below(mounts, directory):
-        fail(Exit.GENERIC, f"{hidden[0].source} is mounted on {hidden[0].directory}, which would be covered")
+        fail(Exit.GENERIC, f"mounting {directory} would hide {hidden[0].source} on {hidden[0].directory}")
     _require_device(call)
     try:
         Path(directory).mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        fail(Exit.GENERIC, f"mount point {directory} can't be made: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot create mount point {directory}: {error.strerror}")
     _fsck(call)
     _run(_mount_command(call, directory), f"{device} could not be mounted on {directory}")
     return Exit.OK
@@ -267,13 +278,13 @@ def _mount_command(call: Call, directory: str) -> list[str]:
         command += ["-t", fstype]
     if _options(call):
         command += ["-o", ",".join(_options(call))]
-    # `-U uuid` and `-L label` are words of the command line in this parameter
+    # `-U uuid` and `-L label` must be passed to mount as two arguments.
     device = call.text("device")
     return [*command, *(device.split() if device.startswith("-") else [device]), directory]
 
 
 def _require_device(call: Call) -> None:
-    """A local device must be there. Raises AgentError with the code that sends the resource to another node."""
+    """Check that a local device exists. If not, fail with the exit code that moves the resource to another node."""
     device = call.text("device")
     if device.startswith("/") and call.text("fstype") not in _NO_DEVICE and not os.path.exists(device):
         fail(Exit.NOT_INSTALLED, f"device {device} does not exist on this node")
@@ -292,18 +303,18 @@ def _fsck(call: Call) -> None:
     command = ["fsck", *(["-t", fstype] if fstype else []), "-a", device]
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if done.returncode >= _FSCK_FAILED:
-        fail(Exit.GENERIC, f"fsck of {device} needs a person (exit code {done.returncode})")
+        fail(Exit.GENERIC, f"fsck of {device} failed (exit code {done.returncode}). Repair it manually")
 
 
 def _stop(call: Call) -> Exit:
     begun = time.monotonic()
-    if _is_impossible(call):
+    if _cannot_have_started(call):
         return Exit.OK
     directory, wanted = _directory(call), _wanted(call)
-    claim = claim_of(directory, wanted, _part(call))
+    claim = find_owned_mounts(directory, wanted, _mount_root(call))
     if claim is None:
         return Exit.OK
-    time_s = _time_s(call)
+    time_s = _stop_timeout_s(call)
     time_s -= min(_RESERVE_S, time_s / 3)
     limits = Deadlines(kill=begun + time_s / 2, end=begun + time_s)
     may_kill = call.text("force_unmount") == "safe" or call.flag("force_unmount")
@@ -311,15 +322,18 @@ def _stop(call: Call) -> Exit:
     return Exit.OK
 
 
-def _time_s(call: Call) -> float:
-    """How long a stop may take."""
+def _stop_timeout_s(call: Call) -> float:
+    """Return the number of seconds available for a stop."""
     text = call.meta("timeout")
     time_s = int(text) / 1000 if is_number(text) and int(text) else _STOP_S
     return min(time_s, _FAST_STOP_S) if call.flag("fast_stop") else time_s
 
 
-def _part(call: Call) -> str | None:
-    """What of the filesystem the options ask for, as the kernel's table names it; None when only a mount can tell."""
+def _mount_root(call: Call) -> str | None:
+    """Return the btrfs subvolume or the subdirectory that the mount options select.
+
+    Return None if the path is unknown because the options give only a subvolume ID.
+    """
     part: str | None = "/"
     for option in _options(call):
         name, _, value = option.partition("=")
@@ -343,8 +357,8 @@ AGENT = Agent(
     name="Filesystem",
     version="1.1",
     short="Manages filesystem mounts",
-    long="Mounts a filesystem and unmounts it. The monitor of depth 0 looks whether it is mounted; OCF_CHECK_LEVEL 10\n"
-    "reads the first blocks of the device, 20 writes a status file and reads it back.",
+    long="Mounts and unmounts a filesystem. The default monitor checks that it is mounted. With OCF_CHECK_LEVEL 10\n"
+    "the monitor also reads from the device. With level 20 it writes a status file and reads it back.",
     parameters=PARAMETERS,
     actions=(
         Action("start", 60),

@@ -1,7 +1,7 @@
-"""IPaddr2: a virtual IP address, added and removed by netlink, announced to the neighbours at once.
+"""IPaddr2 resource agent: adds and removes a virtual IP address through netlink, and announces it on the network.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged; monitor_link is ours.
+It accepts the parameters of the IPaddr2 agent in resource-agents, so existing configurations work unchanged. The
+monitor_link parameter is an addition.
 """
 
 import contextlib
@@ -12,11 +12,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from ipc.digits import is_number
-from ocf import agent, arp
+from ipc.text.integer_parsing import is_number
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.machine_addresses import why_permanent
-from ocf.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
+from ocf.lib import arp
+from ocf.lib.machine_addresses import why_permanent
+from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
 from ocf.state_file import read_state, write_state
 
 _LABEL_BYTES = 15
@@ -25,43 +26,41 @@ _DAD_LIMIT_S = 10
 _FOREVER = 2**32 - 1
 
 
-# The parameters of IPaddr2, as configurations in the field use them.
-
-
-_NO_EFFECT = "Accepted so that configurations move unchanged; it has no effect in this agent."
+_NO_EFFECT = "Accepted for compatibility with existing configurations. This agent ignores the parameter."
 
 PARAMETERS = (
     Parameter(
         "ip",
         "IPv4 or IPv6 address",
-        "The address: IPv4 in dotted notation (192.168.1.1), IPv6 in colon notation (2001:db8::1).\n"
-        "A zone (fe80::5%eth0) selects the interface. A permanent address of a node is rejected.",
+        "The virtual IP address, such as 192.168.1.1 or 2001:db8::1.\n"
+        "An IPv6 zone (fe80::5%eth0) selects the interface. A permanent address of a node is rejected.",
         required=True,
         unique=True,
     ),
     Parameter(
         "nic",
         "Network interface",
-        "The interface that gets the address; where it is empty, that of the most specific route to the address.\n"
-        "An alias (eth0:1) is understood as interface and label; use iflabel for labels.",
+        "The interface to add the address to. Defaults to the interface of the most specific route to the address.\n"
+        "An alias such as eth0:1 is read as an interface and a label, but iflabel is preferred for labels.",
     ),
     Parameter(
         "cidr_netmask",
         "CIDR netmask",
-        "The prefix length, or a dotted mask for IPv4; where it is empty, that of the route to the address.",
+        "The prefix length, or a dotted netmask for IPv4. Defaults to the prefix length of the route to the address.",
         default="",
         former="netmask",
     ),
     Parameter(
         "broadcast",
         "Broadcast address",
-        "The broadcast address; + sets the host bits of the network, - clears them. The default is +.",
+        "The broadcast address. Use '+' (the default) for the network address with all host bits set to "
+        "1,\nor '-' for the network address with all host bits set to 0.",
         default="",
     ),
     Parameter(
         "iflabel",
         "Interface label",
-        "A label that is appended to the interface's name; together at most 15 characters.",
+        "A label to append to the interface name. The result must not exceed 15 characters.",
         default="",
     ),
     Parameter("lvs_support", "Enable support for LVS DR", _NO_EFFECT, kind="boolean", default="false"),
@@ -72,28 +71,31 @@ PARAMETERS = (
     Parameter(
         "unique_clone_address",
         "Create a unique address for cloned instances",
-        "Each instance of a globally unique clone has an address of its own: ip, the next one, and so on.",
+        "Give each instance of a globally unique clone its own address, which is calculated by "
+        "adding\nthe instance number to the 'ip' parameter.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "arp_interval",
         "ARP/NA packet interval in ms",
-        "Time between two announcements to the neighbours, in milliseconds.",
+        "Milliseconds between gratuitous ARP packets (IPv4) or neighbour advertisements (IPv6).",
         kind="integer",
         default="200",
     ),
     Parameter(
         "arp_count",
         "ARP/NA packet count sent during initialization",
-        "How often the neighbours are told at a start; all but the first time in the background.",
+        "Number of gratuitous ARP packets or neighbour advertisements to send when the resource "
+        "starts.\nThe start operation waits only for the first packet. The rest are sent in the "
+        "background.",
         kind="integer",
         default="5",
     ),
     Parameter(
         "arp_count_refresh",
         "ARP/NA packet count sent during monitoring",
-        "How often the neighbours are told at each monitor.",
+        "Number of times that each monitor announces the address by gratuitous ARP or neighbour advertisement.",
         kind="integer",
         default="0",
     ),
@@ -103,64 +105,64 @@ PARAMETERS = (
     Parameter(
         "flush_routes",
         "Flush kernel routing table on stop",
-        "Flush the kernel's route cache at a stop.",
+        "Flush the kernel's route cache when the resource stops.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "run_arping",
         "Run arping for IPv4 collision detection check",
-        "Ask on the link whether somebody has the address before it is added; costs half a second.",
+        "Before adding the address, check by ARP that no other host uses it. This takes half a second.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "nodad",
         "Use nodad flag",
-        "For IPv6: no duplicate address detection.",
+        "Skip IPv6 duplicate address detection.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "noprefixroute",
         "Use noprefixroute flag",
-        "The kernel makes no route for the address's network.",
+        "Prevent the kernel from creating a route to the address's network.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "preferred_lft",
         "IPv6 preferred lifetime",
-        "For how many seconds an IPv6 address is preferred as the source of connections, or forever; 0 for one that\n"
-        "is only to be reached.",
+        "Number of seconds for which an IPv6 address is preferred as a source address, or 'forever'.\n"
+        "Use 0 for an address that should only receive connections.",
         default="forever",
     ),
     Parameter(
         "network_namespace",
         "Network namespace to use",
-        "Name of the network namespace to work in; it must exist, with the interface in it.",
+        "The network namespace in which to add the address. It must already exist and contain the interface.",
         default="",
     ),
     Parameter(
         "monitor_link",
-        "Fail without a link",
-        "Start and monitor fail where the interface has no link, as when its cable is pulled.",
+        "Fail when the link is down",
+        "Make start and monitor fail if the interface has no carrier, for example because its cable is unplugged.",
         kind="boolean",
         default="false",
     ),
 )
 
 
-# ---
+# Agent actions
 
 
 @dataclass(frozen=True, slots=True)
 class WantedAddress:
-    """What the parameters say, as far as no kernel is needed to understand them."""
+    """The virtual IP address as the parameters specify it, before any lookup in the kernel."""
 
     ip: str
     nic: str
-    """Empty: the interface of the route to the address."""
+    """The interface name. If empty, the interface of the route to the address is used."""
     label: str
     prefix: int | None
     version: int
@@ -182,17 +184,24 @@ def _wanted(call: Call) -> WantedAddress:
 
 
 def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """The address of this instance: clones may have one each, counted from the parameter's."""
+    """Return the virtual IP of this resource instance.
+
+    With `unique_clone_address`, this is the `ip` parameter incremented by the clone instance number.
+    """
     try:
         ip = ipaddress.ip_address(call.text("ip"))
         number = call.meta("clone") if call.flag("unique_clone_address") else ""
         return ip + int(number) if is_number(number) else ip
     except ValueError:
-        fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is no IPv4 or IPv6 address")
+        fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is not an IPv4 or IPv6 address")
 
 
-def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
-    """Make a stop or probe return `nothing` if the address is invalid or its network namespace does not exist."""
+def _tolerate_invalid_address(handler: agent.Handler, nothing: Exit) -> agent.Handler:
+    """Wrap a stop or probe handler so that a resource with an unusable IP address counts as stopped.
+
+    An address is unusable if it is invalid or its network namespace does not exist. In that case, the wrapper returns
+    the exit code given in the argument `nothing`.
+    """
 
     def guarded(call: Call) -> Exit:
         if not call.tolerant:
@@ -200,19 +209,19 @@ def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
         try:
             _wanted(call)
         except agent.AgentError as error:
-            sys.stderr.write(f"{error.reason}: nothing can be running\n")
+            sys.stderr.write(f"{error.reason}; treating the resource as stopped\n")
             return nothing
         try:
             return handler(call)
         except NoSuchNamespace as error:
-            sys.stderr.write(f"{error.strerror}: nothing can be running\n")
+            sys.stderr.write(f"{error.strerror}; treating the resource as stopped\n")
             return nothing
 
     return guarded
 
 
 def _prefix(text: str, most: int) -> int | None:
-    """A prefix length, from a number or a dotted mask; None when nothing is said."""
+    """Parse a prefix length or dotted netmask. Return None for an empty string."""
     if not text:
         return None
     try:
@@ -220,7 +229,7 @@ def _prefix(text: str, most: int) -> int | None:
     except ValueError:
         prefix = -1
     if not 0 < prefix <= most or ("." in text and most != 32):
-        fail(Exit.NOT_CONFIGURED, f"parameter cidr_netmask: {text!r} is no prefix length from 1 to {most}")
+        fail(Exit.NOT_CONFIGURED, f"parameter cidr_netmask: {text!r} is not a prefix length from 1 to {most}")
     return prefix
 
 
@@ -229,12 +238,12 @@ def _validate(call: Call) -> None:
     _preferred_s(call)
     shared = call.meta("clone_max") not in ("", "1") and not call.flag("unique_clone_address")
     if call.meta("globally_unique").lower() == "true" and shared:
-        reason = "one address shared by globally unique clones is not supported"
-        fail(Exit.NOT_CONFIGURED, f"{reason}; unique_clone_address gives each its own")
+        reason = "the instances of a globally unique clone cannot share one address"
+        fail(Exit.NOT_CONFIGURED, f"{reason}. Set unique_clone_address=true")
 
 
 def _preferred_s(call: Call) -> int | None:
-    """For how long an IPv6 address is preferred as a source; None for ever."""
+    """Return the preferred lifetime of an IPv6 address in seconds, or None if it is unlimited."""
     text = call.text("preferred_lft")
     if text in ("forever", ""):
         return None
@@ -248,22 +257,30 @@ def _kernel(call: Call) -> Kernel:
 
 
 def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
-    """Where the address is, on the interface that is asked for if one is."""
+    """Return the kernel's address entries that match the virtual IP.
+
+    If an interface is configured, search only there.
+    """
     found = kernel.addresses(wanted.ip)
     if not found or not wanted.nic:
         return [each for each in found if each.index != LOOPBACK]
     interface = kernel.interface(wanted.nic)
-    # an interface has several names, the index is its own
+    # Compare indexes, because an interface can have several names.
     return [each for each in found if interface is not None and each.index == interface.index]
 
 
 def _record(call: Call, wanted: WantedAddress) -> Path:
-    """Return the file in which a start records the interface index and prefix length of the address that it adds."""
+    """Return the path of the state file in which the start action saves the virtual IP's interface index and prefix
+    length.
+    """
     return call.state_directory / f"IPaddr2-{wanted.ip}@{Path(call.text('network_namespace')).name}.state"
 
 
 def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
-    """Return the evidence that an address belongs to the machine, or "" if it is the resource's."""
+    """Return the reason why an IP address belongs to the machine itself and not to this resource.
+
+    Return an empty string if the address is the resource's virtual IP.
+    """
     if read_state(_record(call, wanted)) == f"{address.index} {address.prefix}":
         return ""
     if reason := why_permanent(address, use_files=not call.text("network_namespace")):
@@ -274,7 +291,10 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 
 
 def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address]) -> None:
-    """Fail with the exit code that prevents a start on every node, where the address would conflict with this node."""
+    """Fail the action if the virtual IP is one of this node's permanent addresses.
+
+    The error is fatal, so the cluster does not try to start the resource on another node either.
+    """
     for address in addresses:
         if reason := _why_foreign(call, wanted, address):
             fail(Exit.NOT_CONFIGURED, f"{wanted.ip} is this node's own address ({reason}). Choose an unused address")
@@ -284,23 +304,23 @@ def _removable(call: Call, kernel: Kernel, wanted: WantedAddress) -> list[Addres
     return [each for each in _present(kernel, wanted) if not _why_foreign(call, wanted, each)]
 
 
-def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
-    """Interface and prefix length for a start. Raises AgentError where they can't be found."""
+def _interface_and_prefix(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
+    """Return the interface and prefix length to use. Raise AgentError if no interface can be determined."""
     interface = kernel.interface(wanted.nic) if wanted.nic else None
     if interface is None and wanted.nic:
         fail(Exit.GENERIC, f"there is no interface {wanted.nic} on this node")
-    # dumping the routes takes longer than everything else together, so it is done only when something is missing
+    # Dumping the routes takes longer than the rest of the start, so do it only if a parameter is missing.
     route = kernel.route_to(wanted.ip, interface) if interface is None or wanted.prefix is None else None
     if interface is None:
         interface = kernel.interface(route[0]) if route else None
     if interface is None:
-        fail(Exit.GENERIC, f"no route to {wanted.ip}: name the interface by the parameter nic")
+        fail(Exit.GENERIC, f"no route to {wanted.ip}. Specify the interface with the nic parameter")
     prefix = wanted.prefix or (route[1] if route else 32 if wanted.version == 4 else 128)
     return interface, prefix
 
 
 def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
-    """The broadcast address: as given, or with the host bits set (+, the default) or cleared (-)."""
+    """Return the broadcast address: the configured one, or the address with its host bits set (+) or cleared (-)."""
     given = call.text("broadcast")
     if wanted.version == 6 or (given in ("", "+") and prefix > 30):
         return ""
@@ -313,16 +333,16 @@ def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
 def _start(call: Call) -> Exit:
     wanted = _wanted(call)
     with _kernel(call) as kernel:
-        interface, prefix = _place(kernel, wanted)
+        interface, prefix = _interface_and_prefix(kernel, wanted)
         if interface.up:
             _require_link(call, interface)
-        # real servers of LVS have the address on the loopback interface too, where no neighbour sees it
+        # LVS real servers also keep the address on the loopback interface, where other hosts do not see it.
         elsewhere = [
             each.interface for each in kernel.addresses(wanted.ip) if each.index not in (interface.index, LOOPBACK)
         ]
         if elsewhere:
-            fail(Exit.GENERIC, f"{wanted.ip} is on {elsewhere[0]} already, not on {interface.name}")
-        station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
+            fail(Exit.GENERIC, f"cannot add {wanted.ip} to {interface.name}: it is already on {elsewhere[0]}")
+        station = arp.AddressBinding(interface.name, interface.index, interface.mac, wanted.ip)
         present = _present(kernel, wanted)
         _reject_permanent(call, wanted, present)
         if not present:
@@ -342,13 +362,18 @@ def _require_link(call: Call, interface: KernelInterface) -> None:
 
 
 def _add(
-    call: Call, kernel: Kernel, wanted: WantedAddress, interface: KernelInterface, prefix: int, station: arp.Station
+    call: Call,
+    kernel: Kernel,
+    wanted: WantedAddress,
+    interface: KernelInterface,
+    prefix: int,
+    station: arp.AddressBinding,
 ) -> None:
     label = f"{interface.name}:{wanted.label}" if wanted.label else ""
     if len(label) > _LABEL_BYTES:
         fail(Exit.NOT_CONFIGURED, f"the label {label} has more than {_LABEL_BYTES} characters")
     if call.flag("run_arping") and wanted.version == 4 and interface.resolves and interface.up:
-        holder = arp.holder(station, _COLLISION_WAIT_MS)
+        holder = arp.probe_address(station, _COLLISION_WAIT_MS)
         if holder is not None:
             fail(Exit.GENERIC, f"{wanted.ip} is in use by {holder} on {interface.name}")
     with contextlib.suppress(agent.AgentError):  # a full /run must not prevent a failover
@@ -365,8 +390,11 @@ def _add(
     )
 
 
-def _announce(call: Call, station: arp.Station) -> None:
-    """The first announcement is out before the start counts as done; the others follow in the background."""
+def _announce(call: Call, station: arp.AddressBinding) -> None:
+    """Announce the virtual IP to the local network with gratuitous ARP or an IPv6 neighbour advertisement.
+
+    The first announcement is sent before the start action completes. The repetitions are sent in the background.
+    """
     count = call.number("arp_count")
     if count <= 0:
         return
@@ -375,7 +403,7 @@ def _announce(call: Call, station: arp.Station) -> None:
         announcer.announce()
         announcer.repeat_in_background(count - 1, call.number("arp_interval"))
     except OSError as error:
-        sys.stderr.write(f"the neighbours could not be told of {station.ip}: {error.strerror}\n")
+        sys.stderr.write(f"cannot announce {station.ip} on the network: {error.strerror}\n")
 
 
 def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None:
@@ -389,7 +417,7 @@ def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None
         if found and not any(each.tentative for each in found):
             return
         time.sleep(0.02)
-    fail(Exit.GENERIC, f"duplicate address detection of {wanted.ip} did not end within {_DAD_LIMIT_S} s")
+    fail(Exit.GENERIC, f"duplicate address detection for {wanted.ip} timed out after {_DAD_LIMIT_S} s")
 
 
 def _stop(call: Call) -> Exit:
@@ -399,7 +427,7 @@ def _stop(call: Call) -> Exit:
             kernel.remove(address)
         left = _removable(call, kernel, wanted)
     if left:
-        fail(Exit.GENERIC, f"{wanted.ip} is still on {left[0].interface}")
+        fail(Exit.GENERIC, f"cannot remove {wanted.ip}: it is still on {left[0].interface}")
     with contextlib.suppress(OSError):
         _record(call, wanted).unlink()
     if call.flag("flush_routes"):
@@ -423,26 +451,29 @@ def _monitor(call: Call) -> Exit:
         fail(Exit.GENERIC, f"{wanted.ip} is in use on this link: duplicate address detection failed")
     refresh = call.number("arp_count_refresh")
     if refresh > 0 and not call.is_probe and interface.resolves:
-        station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
+        station = arp.AddressBinding(interface.name, interface.index, interface.mac, wanted.ip)
         arp.ArpAnnouncer(station).repeat_in_background(refresh, call.number("arp_interval"))
     return Exit.OK
 
 
-def _refusals(handler: agent.Handler) -> agent.Handler:
-    """What the kernel refuses is the action's failure, with the kernel's words as its reason."""
+def _report_kernel_errors(handler: agent.Handler) -> agent.Handler:
+    """Wrap a handler so that an OSError fails the action, with the kernel's message as the exit reason."""
 
     def guarded(call: Call) -> Exit:
         try:
             return handler(call)
         except OSError as error:
             code = Exit.PERMISSION if error.errno in (errno.EPERM, errno.EACCES) else Exit.GENERIC
-            fail(code, error.strerror or str(error) or "the kernel refused")
+            fail(code, error.strerror or str(error) or "the kernel rejected the request")
 
     return guarded
 
 
 def warm_up() -> None:
-    """Ask the kernel once, so that the library's decoders are there before processes are forked for each call."""
+    """Send one netlink query, so that pyroute2 loads its message decoders in advance.
+
+    The processes that the executor forks for agent operations then do not have to load them again.
+    """
     with Kernel() as kernel:
         kernel.addresses("127.0.0.1")
         kernel.interface("lo")
@@ -453,8 +484,8 @@ AGENT = Agent(
     name="IPaddr2",
     version="1.0",
     short="Manages virtual IPv4 and IPv6 addresses (Linux specific version)",
-    long="Adds an address to an interface and removes it. When it is added, the neighbours are told by unsolicited\n"
-    "ARP (IPv4) or neighbour advertisements (IPv6), the first time before the start is done.",
+    long="Adds a virtual IP address to an interface and removes it again. A start announces the address by gratuitous\n"
+    "ARP (IPv4) or neighbour advertisement (IPv6). The first announcement is sent before the start completes.",
     parameters=PARAMETERS,
     actions=(
         Action("start", 20),
@@ -465,9 +496,9 @@ AGENT = Agent(
         Action("validate-all", 20),
     ),
     handlers={
-        "start": _refusals(_start),
-        "stop": _refusals(_where_possible(_stop, Exit.OK)),
-        "monitor": _refusals(_where_possible(_monitor, Exit.NOT_RUNNING)),
+        "start": _report_kernel_errors(_start),
+        "stop": _report_kernel_errors(_tolerate_invalid_address(_stop, Exit.OK)),
+        "monitor": _report_kernel_errors(_tolerate_invalid_address(_monitor, Exit.NOT_RUNNING)),
     },
     validate=_validate,
     tolerant=True,

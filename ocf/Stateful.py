@@ -1,4 +1,4 @@
-"""Stateful: like Dummy, with promotion. It runs promoted or not, remembers which, and tells its promotion score."""
+"""Stateful resource agent: a promotable Dummy that records its role and sets its promotion score."""
 
 import sys
 
@@ -10,14 +10,14 @@ from ocf.state_file import Marker
 _PROMOTED = "promoted"
 _UNPROMOTED = "unpromoted"
 _SCORES = {_PROMOTED: 10, _UNPROMOTED: 5}
-"""The one that is promoted stays so as long as it can."""
+"""Promotion scores by role. The promoted instance scores higher, so it keeps its role."""
 
 
 def _state(call: Call) -> str | None:
     return Marker(call, "Stateful", "state").read()
 
 
-def _become(call: Call, role: str) -> Exit:
+def _set_role(call: Call, role: str) -> Exit:
     Marker(call, "Stateful", "state").write(role)
     set_score(_SCORES[role])
     return Exit.OK
@@ -25,8 +25,8 @@ def _become(call: Call, role: str) -> Exit:
 
 def _start(call: Call) -> Exit:
     if _state(call) == _PROMOTED:
-        fail(Exit.GENERIC, "it is promoted already; a start must not demote it")
-    return _become(call, _UNPROMOTED)
+        fail(Exit.GENERIC, "cannot start: the resource is already promoted")
+    return _set_role(call, _UNPROMOTED)
 
 
 def _stop(call: Call) -> Exit:
@@ -37,21 +37,21 @@ def _stop(call: Call) -> Exit:
 
 def _promote(call: Call) -> Exit:
     if _state(call) is None:
-        fail(Exit.NOT_RUNNING, "it is not running")
-    return _become(call, _PROMOTED)
+        fail(Exit.NOT_RUNNING, "cannot promote: the resource is not running")
+    return _set_role(call, _PROMOTED)
 
 
 def _demote(call: Call) -> Exit:
     if _state(call) is None:
-        fail(Exit.NOT_RUNNING, "it is not running")
-    return _become(call, _UNPROMOTED)
+        fail(Exit.NOT_RUNNING, "cannot demote: the resource is not running")
+    return _set_role(call, _UNPROMOTED)
 
 
 def _monitor(call: Call) -> Exit:
     state = _state(call)
     if state is None:
         return Exit.NOT_RUNNING
-    # again each time: scores are lost with the cluster's status, which a running resource may outlive
+    # Set the score on every monitor. It is stored in the cluster status, which a running resource can outlive.
     set_score(_SCORES.get(state, _SCORES[_UNPROMOTED]))
     return Exit.RUNNING_PROMOTED if state == _PROMOTED else Exit.OK
 

@@ -1,7 +1,6 @@
-"""anything: any program that stays in the foreground, as a service.
+"""The `anything` resource agent, which runs an arbitrary foreground program as a resource.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the agent with the same name in resource-agents, so existing configurations work unchanged.
 """
 
 import contextlib
@@ -14,23 +13,26 @@ import time
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
-from ipc.digits import is_number
+from ipc.text.integer_parsing import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import head_of, read_state, write_state
 
-_SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_ENDS_AT_ONCE_S = 0.3
-"""A program that can't be executed, or does not like its options, has ended by then."""
-_ASK_AGAIN_S = 0.2
+_EARLY_EXIT_S = 0.3
+"""How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
+_POLL_S = 0.2
 _RESERVE_S = 1.0
 _MARK = "OCF_RESOURCE_INSTANCE"
-"""Is in the environment of the process, and so of all that it starts."""
+"""The environment variable that identifies the resource's process and all its descendants."""
 
 
 def _state(call: Call) -> Path:
-    """Where the process is written down. No parameter names it, so that no wrong one hides what runs."""
+    """Return the path of the state file that identifies the process that the agent started.
+
+    The path is not configurable. Otherwise, a wrong parameter could make a running process appear stopped.
+    """
     return call.state_directory / f"anything-{call.instance}.state"
 
 
@@ -38,13 +40,17 @@ def _pidfile(call: Call) -> Path:
     return Path(call.text("pidfile") or f"/run/anything_{call.instance}.pid")
 
 
-def _noted(call: Call) -> Process | None:
+def _recorded_process(call: Call) -> Process | None:
     return processes.read_process(read_state(_state(call)))
 
 
 def _running(call: Call) -> Process | None:
-    """The process: the one that was started here, or one of the same program that the pid file names."""
-    noted = _noted(call)
+    """Return the resource's running process.
+
+    This is normally the process that the agent started. If there is none, use the process in the pid file, provided
+    that it runs the configured program.
+    """
+    noted = _recorded_process(call)
     if noted is not None and processes.lives(noted):
         return noted
     found = processes.successor_in(_pidfile(call), noted)
@@ -52,7 +58,7 @@ def _running(call: Call) -> Process | None:
 
 
 def _executes(pid: int, binfile: str) -> bool:
-    """Whether a process runs this program; that of a script is its interpreter, with the script among its arguments."""
+    """Return whether a process runs `binfile`, either directly or as a script passed to an interpreter."""
     if not binfile:
         return False
     try:
@@ -70,19 +76,19 @@ def _is_marked(call: Call, pid: int) -> bool:
 
 
 def _term_s(call: Call) -> float:
-    """How long a stop waits before it kills."""
+    """Return the number of seconds that a stop waits between SIGTERM and SIGKILL."""
     text = call.text("stop_timeout")
     if is_number(text):
         return float(text)
     if text and not call.tolerant:
-        fail(Exit.NOT_CONFIGURED, f"parameter stop_timeout: {text!r} is no number of seconds")
+        fail(Exit.NOT_CONFIGURED, f"parameter stop_timeout: {text!r} is not a number of seconds")
     return call.limit_s * 2 / 3
 
 
 def _validate(call: Call) -> None:
     _term_s(call)
     if not call.text("binfile").startswith("/"):
-        fail(Exit.NOT_CONFIGURED, f"parameter binfile: {call.text('binfile')!r} is no absolute path")
+        fail(Exit.NOT_CONFIGURED, f"parameter binfile: {call.text('binfile')!r} is not an absolute path")
 
 
 def _user(call: Call) -> pwd.struct_passwd:
@@ -93,19 +99,22 @@ def _user(call: Call) -> pwd.struct_passwd:
 
 
 def _check_node(call: Call) -> Exit:
-    """Whether this node has what a start needs."""
+    """Check that the program, its working directory and its user exist on this node."""
     binfile, workdir = call.text("binfile"), call.text("workdir")
     if not (os.path.isfile(binfile) and os.access(binfile, os.X_OK)):
-        fail(Exit.NOT_INSTALLED, f"parameter binfile: {binfile} is no program on this node")
+        fail(Exit.NOT_INSTALLED, f"parameter binfile: {binfile} is not an executable file on this node")
     if workdir and not os.path.isdir(workdir):
-        fail(Exit.NOT_INSTALLED, f"parameter workdir: {workdir} is no directory on this node")
+        fail(Exit.NOT_INSTALLED, f"parameter workdir: {workdir} is not a directory on this node")
     _user(call)
     return Exit.OK
 
 
 def _require_free_pidfile(call: Call) -> None:
-    """Fail if the pid file belongs to something else. The start would overwrite it, and the stop would remove it."""
-    path, noted = _pidfile(call), _noted(call)
+    """Fail the action if another program uses the configured pid file.
+
+    Starting this resource would overwrite that file, and stopping it would remove the file.
+    """
+    path, noted = _pidfile(call), _recorded_process(call)
     if not call.text("pidfile") or (noted is not None and processes.pid_in(path) == noted.pid):
         return
     text = (head_of(path) or "").strip("\0 \n")
@@ -118,7 +127,7 @@ def _start(call: Call) -> Exit:
         return Exit.OK
     _check_node(call)
     _require_free_pidfile(call)
-    _end(call, None)  # what an ended process has left behind
+    _terminate(call, None)  # terminate orphans from a previous run
     began = time.monotonic()
     child = _launch(call)
     process = processes.process(child.pid)
@@ -126,18 +135,22 @@ def _start(call: Call) -> Exit:
         write_state(_state(call), processes.text_of(process))
         write_state(_pidfile(call), f"{child.pid}\n")
     with contextlib.suppress(subprocess.TimeoutExpired):
-        fail(Exit.GENERIC, f"{call.text('binfile')} ended at once, with code {child.wait(_ENDS_AT_ONCE_S)}")
+        fail(Exit.GENERIC, f"{call.text('binfile')} exited immediately with code {child.wait(_EARLY_EXIT_S)}")
     while wrong := _hook_fails(call):
         if child.poll() is not None:
-            fail(Exit.GENERIC, f"{call.text('binfile')} ended with code {child.returncode} before it worked")
+            fail(Exit.GENERIC, f"{call.text('binfile')} exited with code {child.returncode} during startup")
         if time.monotonic() - began > call.limit_s - _RESERVE_S:
             fail(Exit.GENERIC, wrong)
-        time.sleep(_ASK_AGAIN_S)
+        time.sleep(_POLL_S)
     return Exit.OK
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
-    """Start it in a session of its own. A shell reads the options, and opens the logs with the user's rights."""
+    """Start the program in a new session.
+
+    It is launched through a shell that runs as the configured user. The shell parses the command-line options and opens
+    the log files.
+    """
     user = _user(call)
     logs = call.text("logfile") or os.devnull, call.text("errlogfile")
     for log in filter(None, logs):
@@ -155,7 +168,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
             "LOGNAME": user.pw_name,
             "USER": user.pw_name,
             "SHELL": user.pw_shell or "/bin/sh",
-            "PATH": _SYSTEM_PATH,
+            "PATH": SYSTEM_PATH,
             _MARK: call.instance,
         },
         start_new_session=True,
@@ -166,7 +179,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
 
 
 def _hook_fails(call: Call) -> str:
-    """Run the monitor hook; why it failed, empty when it did not."""
+    """Run monitor_hook and return an error message, or "" on success."""
     hook = call.text("monitor_hook")
     if not hook:
         return ""
@@ -177,23 +190,23 @@ def _hook_fails(call: Call) -> str:
     return f"monitor_hook failed with code {done.returncode}{': ' + said if said else ''}" if done.returncode else ""
 
 
-def _end(call: Call, process: Process | None) -> None:
-    """End it, then what it has started and left. Raises AgentError when something lives on."""
+def _terminate(call: Call, process: Process | None) -> None:
+    """Terminate the process and then its remaining descendants. Raise AgentError if any of them survives."""
     term_s = _term_s(call)
     kill_s = max(_RESERVE_S, (call.limit_s - term_s) / 2)
     left = processes.end([process] if process else [], [(SIGTERM, term_s), (SIGKILL, kill_s)])
-    leader = process or _noted(call)
+    leader = process or _recorded_process(call)
     if leader is not None and not left:
         others = processes.session_of(leader, lambda pid: _is_marked(call, pid))
         left = processes.end(others, [(SIGTERM, min(term_s, kill_s) / 2), (SIGKILL, kill_s / 2)])
     if left:
-        fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
+        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
 
 
 def _stop(call: Call) -> Exit:
-    process, noted = _running(call), _noted(call)
-    _end(call, process)
-    # a file that names another process is another service's
+    process, noted = _running(call), _recorded_process(call)
+    _terminate(call, process)
+    # A pid file that names another process belongs to another service.
     if processes.pid_in(_pidfile(call)) in [each.pid for each in (process, noted) if each is not None]:
         _pidfile(call).unlink(missing_ok=True)
     _state(call).unlink(missing_ok=True)
@@ -202,9 +215,9 @@ def _stop(call: Call) -> Exit:
 
 def _monitor(call: Call) -> Exit:
     if _running(call) is None:
-        noted = _noted(call)
+        noted = _recorded_process(call)
         if noted is not None and not call.is_probe:
-            fail(Exit.NOT_RUNNING, f"process {noted.pid} has ended")
+            fail(Exit.NOT_RUNNING, f"process {noted.pid} has exited")
         return Exit.NOT_RUNNING
     if wrong := _hook_fails(call):
         fail(Exit.GENERIC, wrong)
@@ -214,41 +227,41 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="anything",
     version="1.0",
-    short="Any program as a service",
-    long="Starts a program that stays in the foreground, watches its process, and ends it together with what it has\n"
-    "started. A program that goes to the background by itself needs an option that keeps it from that.",
+    short="Runs any program as a resource",
+    long="Starts a program and monitors its process. A stop terminates the process and its descendants.\n"
+    "The program must stay in the foreground. If it normally daemonises, pass the option that prevents this.",
     parameters=(
-        Parameter("binfile", "Program", "The program's full path. It has to stay in the foreground.", required=True),
-        Parameter("cmdline_options", "Options", "Options and arguments of the program, as a shell reads them."),
+        Parameter("binfile", "Program", "Absolute path of the program. It must stay in the foreground.", required=True),
+        Parameter("cmdline_options", "Options", "Command-line arguments for the program, in shell syntax."),
         Parameter(
             "workdir",
             "Working directory",
-            "Where the program starts; without it, the user's home directory.",
+            "The program's working directory. Defaults to the user's home directory.",
             default="",
         ),
         Parameter(
             "pidfile",
-            "File for the pid",
-            "Where the pid is written for others. Without it, /run/anything_RESOURCE.pid.",
+            "PID file",
+            "File in which the agent stores the process id. Defaults to /run/anything_RESOURCE.pid.",
         ),
-        Parameter("logfile", "File for the output", "The program's output is added to it.", default="/dev/null"),
-        Parameter("errlogfile", "File for errors", "For standard error, where that shall not go to logfile."),
+        Parameter("logfile", "Log file", "File to which the program's output is appended.", default="/dev/null"),
+        Parameter("errlogfile", "Error log file", "File to which standard error is appended. Defaults to logfile."),
         Parameter(
             "user",
             "User",
-            "Who the program runs as, with the environment of a fresh login but without reading profiles.",
+            "The user to run the program as. It gets a clean login environment, but no shell profile is read.",
             default="root",
         ),
         Parameter(
             "monitor_hook",
-            "Deeper check",
-            "A command of the shell that a monitor runs besides; the service works when it exits with 0. A start\n"
-            "waits for that.",
+            "Health check command",
+            "A shell command that each monitor runs in addition to checking the process. Exit status 0 means healthy.\n"
+            "A start waits until the command succeeds.",
         ),
         Parameter(
             "stop_timeout",
-            "Time to end",
-            "How many seconds after SIGTERM a stop sends SIGKILL. Without it, two thirds of the stop's timeout.",
+            "Delay before SIGKILL",
+            "Seconds that a stop waits between SIGTERM and SIGKILL. Defaults to two thirds of the stop timeout.",
             default="",
         ),
     ),

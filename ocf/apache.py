@@ -1,7 +1,6 @@
-"""apache: the Apache web server, with Debian's layout or a configuration of its own.
+"""Resource agent for the Apache web server, with the distribution's configuration or a custom one.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the apache agent in resource-agents, so existing configurations work unchanged.
 """
 
 import os
@@ -10,12 +9,13 @@ import signal
 import sys
 from pathlib import Path
 
-from ocf import agent, web_server
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import web_server
+from ocf.lib.run_program import run
+from ocf.lib.shell_arguments import split_parameter
+from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
-from ocf.shell_words import words_of
-from ocf.system_programs import run
-from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
 
 _PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
 _CONFIGURATIONS = ("/etc/apache2/httpd.conf", "/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf")
@@ -33,7 +33,7 @@ for directory in "${APACHE_RUN_DIR:+$APACHE_RUN_DIR/socks}" "$APACHE_LOCK_DIR"; 
     [ -z "$directory" ] || [ -d "$directory" ] || { mkdir -p "$directory"; chown "$APACHE_RUN_USER" "$directory"; }
 done
 """
-"""What Debian's configuration takes for granted, and what is gone after a boot."""
+"""A script that creates the runtime directories that Debian's configuration needs. A reboot removes them."""
 
 
 def _configuration(call: Call) -> str:
@@ -41,21 +41,21 @@ def _configuration(call: Call) -> str:
 
 
 def _with_variables(call: Call, script: str) -> list[str]:
-    """A script of the shell, that has the server's variables."""
+    """Return a command that runs a shell script with the variables from `envfiles`."""
     shell = f'export APACHE_CONFDIR="$1"; shift{_READ_VARIABLES}{script}'
     return ["/bin/sh", "-c", shell, "apache", os.path.dirname(_configuration(call)), call.text("envfiles")]
 
 
 def _command(call: Call, program: str, *more: str) -> list[str]:
-    """The program with its variables, its configuration, and a pid file for the case that this names none."""
+    """Return the command that runs Apache with its variables, its configuration and a fallback pid file."""
     pidfile = f"PidFile {call.state_directory}/apache-{call.instance}.pid"
-    options = ["-C", pidfile, "-DSTATUS", *words_of(call, "options"), "-f", _configuration(call)]
+    options = ["-C", pidfile, "-DSTATUS", *split_parameter(call, "options"), "-f", _configuration(call)]
     return [*_with_variables(call, 'exec "$@"'), program, *options, *more]
 
 
 def _make_directories(call: Call) -> None:
-    """Before the configuration is read: without its directories it counts as wrong."""
-    run(_with_variables(call, _MAKE_DIRECTORIES), "its directories can't be made")
+    """Create Apache's runtime directories, without which the configuration test fails."""
+    run(_with_variables(call, _MAKE_DIRECTORIES), "cannot create Apache's runtime directories")
 
 
 def _server(call: Call) -> Server:
@@ -63,22 +63,22 @@ def _server(call: Call) -> Server:
 
     def plan() -> StartCommand:
         _check_files(call, program)
-        text = run(_command(call, program, "-t", "-D", "DUMP_RUN_CFG"), "the configuration is refused")
+        text = run(_command(call, program, "-t", "-D", "DUMP_RUN_CFG"), "invalid Apache configuration")
         found = _PIDFILE.search(text)
         if found is None:
-            fail(Exit.GENERIC, f"{program} does not tell its pid file")
+            fail(Exit.GENERIC, f"{program} did not report the path of its pid file")
         return StartCommand(_command(call, program), Path(found[1]))
 
-    # SIGWINCH: no new requests, and the end after the last one
+    # On SIGWINCH, Apache stops accepting requests and exits after finishing the current ones.
     return Server("apache", program, plan, signal.SIGWINCH, "-f", _CONFIGURATIONS)
 
 
 def _check_files(call: Call, program: str) -> None:
     configuration = _configuration(call)
     if not program:
-        fail(Exit.NOT_INSTALLED, f"there is neither {call.text('httpd')} nor another Apache on this node")
+        fail(Exit.NOT_INSTALLED, f"Apache is not installed at {call.text('httpd')} or any standard path")
     if not os.path.isfile(configuration):
-        fail(Exit.NOT_INSTALLED, f"parameter configfile: there is no file {configuration or 'of a usual name'}")
+        fail(Exit.NOT_INSTALLED, f"parameter configfile: there is no file {configuration or 'at any standard path'}")
 
 
 def _validate(call: Call) -> None:
@@ -86,30 +86,30 @@ def _validate(call: Call) -> None:
         check_url(name, call.text(name))
     for name in ("testregex", "testregex10"):
         expression(call.text(name))
-    words_of(call, "options")
+    split_parameter(call, "options")
 
 
 def _check(call: Call, found: RunningServer) -> None:
-    """The page that this monitor is to look at."""
+    """Fetch and check the web page that is configured for the monitor's check level (OCF_CHECK_LEVEL)."""
     if call.check_level >= 10:
         _deeper_check(call, found).run(PAGE_S)
         return
     url, match = call.text("statusurl"), call.text("testregex")
     if not url and not match:
-        # nobody has said that there is a status page: it works if it answers anything
-        web_server.answers(call, found, _STATUS_PAGE)
+        # No status page is configured, so any HTTP response counts as success.
+        web_server.require_response(call, found, _STATUS_PAGE)
         return
     url = url or _STATUS_PAGE
-    Check(base_of(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
+    Check(base_url(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
 
 
 def _deeper_check(call: Call, found: RunningServer) -> Check:
     if file := call.text("testconffile"):
-        return read_check(Path(file), call.text("testname"), base_of(call, found))
+        return read_check(Path(file), call.text("testname"), base_url(call, found))
     url, match = call.text("testurl"), call.text("testregex10")
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 10 needs testurl and testregex10, or testconffile")
-    return Check(base_of(call, found) + url if url.startswith("/") else url, match)
+    return Check(base_url(call, found) + url if url.startswith("/") else url, match)
 
 
 def _start(call: Call) -> Exit:
@@ -135,71 +135,83 @@ AGENT = Agent(
     name="apache",
     version="1.0",
     short="Apache web server",
-    long="Starts and ends an Apache web server, and asks it for a page at each monitor. Its configuration may be that\n"
-    "of the distribution or a file of its own. Keep the system from starting it too: systemctl disable apache2.\n"
-    "A stop lets it finish its requests for half of the time that it has.",
+    long="Starts and stops an Apache web server. Each monitor requests a page. The server can use the distribution's\n"
+    "configuration or a custom file. Disable the system's own service with 'systemctl disable apache2'.\n"
+    "A stop allows half of its timeout for current requests to finish.",
     parameters=(
         Parameter(
             "configfile",
             "Configuration file",
-            "The server's main file. Without it, the distribution's.",
+            "The main configuration file. Defaults to the distribution's file.",
             unique=True,
         ),
         Parameter(
             "httpd",
             "Program",
-            "The server's program. Where it is not there, the distribution's is taken.",
+            "Path of the server executable. If it does not exist, the standard paths are searched.",
             default="/usr/sbin/httpd",
         ),
         Parameter(
             "port",
             "Port",
-            "The port at which monitors ask, for URLs without a host. Without it, one at which the server listens.",
+            "The port that monitors use for URLs without a host. Defaults to a port on which the server listens.",
             kind="integer",
             reloadable=True,
         ),
         Parameter(
             "statusurl",
-            "Page of the monitor",
-            "The page that a monitor looks at: a URL, or a path on this server. It is asked for from the loopback\n"
-            "address. Without it, any answer of the server is good.",
+            "Status page URL",
+            "The page that the monitor requests from the loopback address: a URL, or a path on this server.\n"
+            "If neither statusurl nor testregex is set, any HTTP response counts as success.",
             reloadable=True,
         ),
         Parameter(
             "testregex",
-            "Content of that page",
-            "An extended regular expression that a line of the page has to match, in any case; without it, the end\n"
-            "of an HTML page.",
+            "Expected content of the status page",
+            "A case-insensitive extended regular expression that must match a line of the status page.\n"
+            "The default matches the closing html tag.",
             reloadable=True,
         ),
         Parameter(
             "client",
             "HTTP client",
-            "Accepted so that configurations move unchanged; the agent asks for pages itself.",
+            "Accepted for compatibility and ignored. The agent has a built-in HTTP client.",
             default="",
             reloadable=True,
         ),
-        Parameter("testurl", "Page at level 10", "The same for monitors of OCF_CHECK_LEVEL 10.", reloadable=True),
-        Parameter("testregex10", "Content at level 10", "What a line of testurl has to match.", reloadable=True),
         Parameter(
-            "testconffile",
-            "File with tests",
-            "Holds a test for level 10 that nobody else shall read: lines with test NAME, url, match, user, password,\n"
-            "end.",
+            "testurl",
+            "URL for check level 10",
+            "The URL or path that monitors with OCF_CHECK_LEVEL 10 request.",
             reloadable=True,
         ),
-        Parameter("testname", "Name of the test", "Which test of that file; the first without it.", reloadable=True),
-        Parameter("options", "Options", "Further options for the start of the server."),
+        Parameter(
+            "testregex10",
+            "Expected content for check level 10",
+            "A regular expression that must match a line of the page at testurl.",
+            reloadable=True,
+        ),
+        Parameter(
+            "testconffile",
+            "Test definition file",
+            "A file that defines the test for check level 10, which keeps passwords out of the CIB. A test consists\n"
+            "of the line 'test NAME', lines that begin with url, match, user and password, and the line 'end'.",
+            reloadable=True,
+        ),
+        Parameter(
+            "testname", "Name of the test", "The test to use from testconffile. Defaults to the first.", reloadable=True
+        ),
+        Parameter("options", "Options", "Additional command-line options for the server."),
         Parameter(
             "envfiles",
-            "Files with variables",
-            "Files of the shell that set variables for the server, with spaces between them.",
+            "Environment files",
+            "Space-separated list of shell scripts that set environment variables for the server.",
             default="/etc/apache2/envvars",
         ),
         Parameter(
             "use_ipv6",
             "Use IPv6",
-            "Accepted so that configurations move unchanged; the URL says which protocol is used.",
+            "Accepted for compatibility and ignored. The URL determines the IP version.",
             kind="boolean",
             default="false",
             reloadable=True,
@@ -218,7 +230,7 @@ AGENT = Agent(
         "start": _start,
         "stop": _stop,
         "monitor": _monitor,
-        "reload-agent": lambda _: Exit.OK,  # what can be reloaded is for monitors, which read it each time
+        "reload-agent": lambda _: Exit.OK,  # only monitors use the reloadable parameters
         "validate-all": _check_node,
     },
     validate=_validate,

@@ -1,7 +1,7 @@
-"""exportfs: directories that the kernel's NFS server gives to clients.
+"""Resource agent that exports directories through the kernel's NFS server.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged. The table of exports is read, and changed by exportfs(8) alone.
+It accepts the parameters of the exportfs agent in resource-agents, so existing configurations work unchanged. The agent
+reads the export table directly, but changes it only through exportfs(8).
 """
 
 import ipaddress
@@ -15,12 +15,12 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ipc.digits import is_number
+from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.mounts import unescape
+from ocf.lib.mounts import unescape
+from ocf.lib.system_config_files import rows
 from ocf.state_file import read_state, write_state
-from ocf.system_files import rows
 
 _PROGRAM = "exportfs"
 _KERNEL = Path("/proc/fs/nfsd")
@@ -29,14 +29,14 @@ _FSID = re.compile(r"fsid=[^,]*,?")
 _RESERVE_S = 1.0
 
 
-# The table of NFS exports that exportfs(8) keeps and the mount daemon reads: a line for each directory and client.
+# The export table, which exportfs(8) writes and mountd reads. It has one line per directory and client.
 
 
 ETAB = Path("/var/lib/nfs/etab")
 
 
 class Export(NamedTuple):
-    """A directory and for whom it is there."""
+    """A directory and the client that it is exported to."""
 
     directory: str
     client: str
@@ -65,8 +65,8 @@ def _configured() -> list[Export]:
     ]
 
 
-def _line_of(wanted: Export, table: Collection[Export]) -> Export | None:
-    """The line that means this export: exportfs writes a host down by the name that it finds for it."""
+def _find_export(wanted: Export, table: Collection[Export]) -> Export | None:
+    """Find an NFS export in an export table, allowing for exportfs listing the client under its canonical host name."""
     client = wanted.client.replace("[", "").replace("]", "")
     here = [each for each in table if each.directory == wanted.directory]
     for export in here:
@@ -79,7 +79,7 @@ def _line_of(wanted: Export, table: Collection[Export]) -> Export | None:
 
 
 def _is_host(client: str) -> bool:
-    """Whether it is one host, by name or address, and no network, pattern or group."""
+    """Return whether a client specification is a single host, as opposed to a network, wildcard or netgroup."""
     try:
         ipaddress.ip_address(client)
     except ValueError:
@@ -87,11 +87,11 @@ def _is_host(client: str) -> bool:
     return True
 
 
-# The agent.
+# Agent actions
 
 
 def _wanted(call: Call) -> list[Export]:
-    """What the parameters ask for; nothing where they name no directory or no client."""
+    """Return the exports that the parameters specify. The list is empty if the directory or client is missing."""
     client = call.text("clientspec").strip()
     if client.count(":") > 1 and "[" not in client:
         address, slash, prefix = client.partition("/")
@@ -103,25 +103,29 @@ def _state(call: Call) -> Path:
     return call.state_directory / f"exportfs-{call.instance}.state"
 
 
-def _noted(call: Call) -> list[Export]:
-    """What was exported by this resource, whatever its parameters say by now."""
+def _recorded_exports(call: Call) -> list[Export]:
+    """Return the NFS exports that the start action saved in the state file.
+
+    They differ from the configured exports if the parameters were changed after the start.
+    """
     lines = (read_state(_state(call)) or "").splitlines()
     return [Export(*line.split("\t", 1)) for line in lines if "\t" in line]
 
 
 def _permanent(call: Call) -> list[Export]:
-    """Return the requested exports that are active because /etc/exports lists them, not because of a start.
+    """Return the resource's NFS exports that were activated through /etc/exports rather than by the cluster.
 
-    A start by this agent records the export. A start by the agent of resource-agents sets the resource's fsid.
+    An export counts as activated by the cluster if this agent's state file lists it, or if it has the resource's fsid.
+    The fsid check covers exports that the upstream exportfs agent started.
     """
-    table, noted = _exported(), _noted(call)
+    table, noted = _exported(), _recorded_exports(call)
     return [
         export
         for number, export in enumerate(_wanted(call))
         if export not in noted
-        and (line := _line_of(export, table)) is not None
+        and (line := _find_export(export, table)) is not None
         and f"fsid={_fsid(call, number).replace('root', '0')}" not in table[line]
-        and _line_of(export, _configured()) is not None
+        and _find_export(export, _configured()) is not None
     ]
 
 
@@ -133,24 +137,27 @@ def _owned(call: Call) -> list[Export]:
 def _validate(call: Call) -> None:
     fsid, wanted = call.text("fsid"), _wanted(call)
     if "," in fsid or not fsid.strip():
-        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} is no number, UUID or root")
+        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} is not a number, a UUID or 'root'")
     if len(wanted) > 1 and not (fsid.isascii() and fsid.isdigit()):
-        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} has to be a number for several directories")
+        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} must be a number when several directories are exported")
     if " " in call.text("clientspec").strip():
-        fail(Exit.NOT_CONFIGURED, "parameter clientspec: a resource exports to one client, network or pattern")
+        fail(Exit.NOT_CONFIGURED, "parameter clientspec: specify only one host, network or wildcard per resource")
 
 
 def _check_node(call: Call) -> Exit:
-    """Whether this node has what a start needs."""
+    """Check that the directories exist and that exportfs is installed on this node."""
     for export in _wanted(call):
         if not os.path.isdir(export.directory):
-            fail(Exit.NOT_INSTALLED, f"parameter directory: {export.directory} is no directory on this node")
+            fail(Exit.NOT_INSTALLED, f"parameter directory: {export.directory} is not a directory on this node")
     _exportfs("-s")
     return Exit.OK
 
 
 def _exportfs(*arguments: str) -> str:
-    """What the program complains of, as its exit code is good for some errors too; empty when it does not."""
+    """Run exportfs and return its error message, or "" on success.
+
+    The exit status alone is not reliable, because exportfs exits with 0 after some errors.
+    """
     try:
         done = subprocess.run(
             [_PROGRAM, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
@@ -166,7 +173,10 @@ def _fsid(call: Call, number: int) -> str:
 
 
 def _options(call: Call, number: int) -> str:
-    """The export's options; the fsid is the parameter's, counted on for further directories."""
+    """Return the exportfs options for one export.
+
+    If the resource exports several directories, they get consecutive fsids.
+    """
     fsid = _fsid(call, number)
     others = _FSID.sub("", call.text("options")).strip(", ")
     return f"{others},fsid={fsid}" if others else f"fsid={fsid}"
@@ -175,18 +185,21 @@ def _options(call: Call, number: int) -> str:
 def _start(call: Call) -> Exit:
     _check_node(call)
     for export in _permanent(call):
-        fail(Exit.GENERIC, f"/etc/exports already exports {export.directory} to {export.client}. Remove it there")
+        fail(
+            Exit.GENERIC,
+            f"/etc/exports already exports {export.directory} to {export.client}. Remove the entry from that file",
+        )
     wanted = _wanted(call)
-    ours = dict.fromkeys([*_noted(call), *wanted])
+    ours = dict.fromkeys([*_recorded_exports(call), *wanted])
     write_state(_state(call), "".join(f"{each.directory}\t{each.client}\n" for each in ours))
     for number, export in enumerate(wanted):
-        if _line_of(export, _exported()) is None:
+        if _find_export(export, _exported()) is None:
             said = _exportfs("-o", _options(call, number), f"{export.client}:{export.directory}")
-            # it may be in the table in spite of an error, which only the stop after this one takes back
-            if said or _line_of(export, _exported()) is None:
+            # The export may be in the table despite an error. The stop that follows a failed start removes it.
+            if said or _find_export(export, _exported()) is None:
                 fail(
                     Exit.GENERIC,
-                    f"{export.directory} can't be exported to {export.client}: {said or 'no reason given'}",
+                    f"cannot export {export.directory} to {export.client}: {said or 'no reason given'}",
                 )
             _restore_clients(call, export.directory)
     return Exit.OK
@@ -194,47 +207,49 @@ def _start(call: Call) -> Exit:
 
 def _stop(call: Call) -> Exit:
     begun = time.monotonic()
-    ours = list(dict.fromkeys([*_noted(call), *_owned(call)]))
+    ours = list(dict.fromkeys([*_recorded_exports(call), *_owned(call)]))
     table = _exported()
-    present = [each for each in ours if _line_of(each, table) is not None]
+    present = [each for each in ours if _find_export(each, table) is not None]
     for export in present:
-        _keep_clients(call, export.directory)
+        _save_clients(call, export.directory)
         said = _exportfs("-u", f"{export.client}:{export.directory}")
-        if _line_of(export, _exported()) is not None:
+        if _find_export(export, _exported()) is not None:
             fail(Exit.GENERIC, f"{export.directory} is still exported to {export.client}: {said}")
     if present:
-        _exportfs("-f")  # the kernel's own copy keeps a filesystem busy
-        _let_go(call, present, begun + call.limit_s - _RESERVE_S)
+        _exportfs("-f")  # the kernel's export cache keeps the filesystem busy
+        _release_locks(call, present, begun + call.limit_s - _RESERVE_S)
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 
 
-def _let_go(call: Call, exports: Sequence[Export], deadline: float) -> None:
-    """Have the kernel drop locks, and wait until NFSv4 clients can hold nothing any more, where that is asked for."""
+def _release_locks(call: Call, exports: Sequence[Export], deadline: float) -> None:
+    """Release the clients' locks and wait for their NFSv4 leases to expire, if the parameters request it."""
     unlock, lease = _KERNEL / "unlock_filesystem", _KERNEL / "nfsv4leasetime"
     if call.flag("unlock_on_stop") and unlock.exists():
         for export in exports:
             try:
                 unlock.write_text(f"{export.directory}\n", encoding="utf-8")
             except OSError as error:
-                sys.stderr.write(f"the locks on {export.directory} could not be dropped: {error.strerror}\n")
+                sys.stderr.write(f"cannot release the locks on {export.directory}: {error.strerror}\n")
     if call.flag("wait_for_leasetime_on_stop") and lease.exists():
         wait_s = int(lease.read_text(encoding="ascii")) + 2
         if time.monotonic() + wait_s > deadline:
-            sys.stderr.write(f"the stop's timeout is too short for the lease time, which takes {wait_s} s\n")
+            sys.stderr.write(f"the stop timeout is too short to wait {wait_s} s for NFSv4 leases to expire\n")
         time.sleep(max(0.0, min(wait_s, deadline - time.monotonic())))
 
 
 def _monitor(call: Call) -> Exit:
-    wanted, table = _owned(call) or _noted(call), _exported()
-    missing = [each for each in wanted if _line_of(each, table) is None]
+    wanted, table = _owned(call) or _recorded_exports(call), _exported()
+    missing = [each for each in wanted if _find_export(each, table) is None]
     if len(missing) == len(wanted):
         return Exit.NOT_RUNNING
     if missing:
-        fail(Exit.GENERIC, f"{missing[0].directory} is not exported to {missing[0].client}, others are")
+        fail(
+            Exit.GENERIC, f"only some exports are active: {missing[0].directory} is not exported to {missing[0].client}"
+        )
     if not call.is_probe:
         for export in wanted:
-            _keep_clients(call, export.directory)
+            _save_clients(call, export.directory)
     return Exit.OK
 
 
@@ -250,8 +265,11 @@ def _clients(file: Path) -> list[str]:
         return []
 
 
-def _keep_clients(call: Call, directory: str) -> None:
-    """Keep the list of NFSv3 clients with the directory, so that it moves along. Written only when it has changed."""
+def _save_clients(call: Call, directory: str) -> None:
+    """Save the list of NFSv3 clients in the exported directory, so that it survives a failover.
+
+    The file is written only if the list has changed.
+    """
     backup = _backup(call, directory)
     if backup is None or not backup.parent.is_dir():
         return
@@ -259,8 +277,8 @@ def _keep_clients(call: Call, directory: str) -> None:
     if lines != _clients(backup):
         try:
             backup.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8", errors="surrogateescape")
-        except OSError as error:  # a directory may be exported that can only be read
-            sys.stderr.write(f"the clients of {directory} can't be kept in {backup}: {error.strerror}\n")
+        except OSError as error:  # the exported directory may be read-only
+            sys.stderr.write(f"cannot save the NFS clients of {directory} in {backup}: {error.strerror}\n")
 
 
 def _restore_clients(call: Call, directory: str) -> None:
@@ -276,45 +294,45 @@ AGENT = Agent(
     name="exportfs",
     version="1.0",
     short="NFS exports",
-    long="Exports directories by the kernel's NFS server, which has to run on every node; start it with the system.\n"
-    "Order it after the filesystem and before the address: clients then find everything in place.",
+    long="Exports directories through the kernel's NFS server, which must be running on the node.\n"
+    "Start this resource after the filesystem and before the virtual IP, so that clients always find the export.",
     parameters=(
         Parameter(
             "clientspec",
             "Clients",
-            "For whom the directories are there, as exports(5) has it: a host, a network, a pattern or *. One for\n"
-            "each resource.",
+            "The clients that may mount the directories: a host, a network, a wildcard or *. See exports(5).\n"
+            "Each resource accepts one value.",
             required=True,
         ),
-        Parameter("options", "Options", "Options of the export, with commas between them; see exports(5)."),
-        Parameter("directory", "Directories", "What is exported, with spaces between them.", required=True),
+        Parameter("options", "Options", "Comma-separated export options. See exports(5)."),
+        Parameter("directory", "Directories", "Space-separated list of the directories to export.", required=True),
         Parameter(
             "fsid",
-            "Number of the filesystem",
-            "By what clients know the filesystem again on another node: a number or a UUID that no other export has.\n"
-            "Further directories get the numbers that follow. 0 or root is the root of NFSv4.",
+            "Filesystem identifier",
+            "A number or UUID, unique among all exports, by which clients recognise the filesystem after a failover.\n"
+            "Additional directories get consecutive numbers. Use 0 or 'root' for the NFSv4 root.",
             required=True,
         ),
         Parameter(
             "unlock_on_stop",
-            "Drop locks at a stop",
-            "Drop the locks that clients have on the filesystem, which could not be unmounted with them.",
+            "Release locks on stop",
+            "Release the clients' locks on stop. They would otherwise prevent the filesystem from being unmounted.",
             kind="boolean",
             default="1",
         ),
         Parameter(
             "wait_for_leasetime_on_stop",
             "Wait for NFSv4 clients",
-            "Wait at a stop until the kernel has forgotten what NFSv4 clients had open. The stop's timeout has to be\n"
-            "longer than /proc/fs/nfsd/nfsv4leasetime.",
+            "On stop, wait for the leases of NFSv4 clients to expire. The stop timeout must be longer than\n"
+            "the value in /proc/fs/nfsd/nfsv4leasetime.",
             kind="boolean",
             default="0",
         ),
         Parameter(
             "rmtab_backup",
-            "File for the clients",
-            "Where in the directory the list of its NFSv3 clients is kept, so that the next node has it; none for no\n"
-            "such file.",
+            "Client list backup",
+            "File, relative to the exported directory, in which the list of NFSv3 clients is saved for a failover.\n"
+            "Use 'none' to disable the backup.",
             default=".rmtab",
         ),
     ),

@@ -1,4 +1,4 @@
-"""ipvs: the kernel's virtual servers and the checks of their real servers, by a keepalived that runs no VRRP."""
+"""Resource agent for IPVS load balancing. It runs keepalived's health checker without VRRP."""
 
 import contextlib
 import os
@@ -9,16 +9,17 @@ import time
 from pathlib import Path
 from signal import SIGHUP, SIGKILL, SIGTERM
 
-from ocf import agent, patience, processes
+from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import call_timeouts
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import read_state, write_state
-from ocf.system_programs import SYSTEM_PATH
 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
-"""The checker writes its pid before it reads its file, and ends where it can't use that."""
-_LOOK_S = 0.05
+"""How long a start waits for keepalived to exit. The checker writes its pid before it reads its configuration."""
+_POLL_S = 0.05
 _PIDS = {"--pid": "pid", "--checkers_pid": "checker.pid", "--vrrp_pid": "vrrp.pid", "--bfd_pid": "bfd.pid"}
 
 
@@ -26,7 +27,7 @@ def _file(call: Call, ending: str) -> Path:
     return call.state_directory / f"ipvs-{call.instance}.{ending}"
 
 
-def _noted(call: Call) -> Process | None:
+def _recorded_process(call: Call) -> Process | None:
     return processes.read_process(read_state(_file(call, "state")))
 
 
@@ -39,7 +40,7 @@ def _checker(call: Call, parent: Process) -> Process | None:
 
 
 def _program(call: Call) -> str:
-    """Raises AgentError where this node lacks what a start needs."""
+    """Return the path of keepalived. Raise AgentError if the program or its configuration file is missing."""
     found = shutil.which(call.text("program"), path=SYSTEM_PATH)
     if found is None:
         fail(Exit.NOT_INSTALLED, f"{call.text('program')} is not installed on this node")
@@ -54,7 +55,7 @@ def _check_node(call: Call) -> Exit:
 
 
 def _start(call: Call) -> Exit:
-    noted = _noted(call)
+    noted = _recorded_process(call)
     if noted is not None and processes.lives(noted):
         return Exit.OK
     program = _program(call)
@@ -74,47 +75,47 @@ def _start(call: Call) -> Exit:
     if parent is not None:
         write_state(_file(call, "state"), processes.text_of(parent))
         while child.poll() is None and not (_checker(call, parent) and _KERNELS_TABLE.exists()):
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
     with contextlib.suppress(subprocess.TimeoutExpired):
-        _explain(call, program, child.wait(_SETTLE_S))
+        _fail_startup(call, program, child.wait(_SETTLE_S))
     return Exit.OK
 
 
-def _explain(call: Call, program: str, code: int) -> None:
-    """Raises AgentError with the reason why it has ended at once."""
+def _fail_startup(call: Call, program: str, code: int) -> None:
+    """Raise AgentError with the reason why keepalived exited during startup."""
     if not _KERNELS_TABLE.exists():
-        fail(Exit.NOT_INSTALLED, "this node's kernel has no IPVS: the module ip_vs can't be loaded")
-    said = patience.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
+        fail(Exit.NOT_INSTALLED, "the kernel does not support IPVS: cannot load the ip_vs module")
+    said = call_timeouts.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
     fail(
         Exit.GENERIC,
-        f"keepalived ended at once, with code {code}: {said.strip().partition(chr(10))[0] or 'see its log'}",
+        f"keepalived exited immediately with code {code}: {said.strip().partition(chr(10))[0] or 'see its log'}",
     )
 
 
 def _stop(call: Call) -> Exit:
-    if (noted := _noted(call)) is not None:
-        # The checker takes the virtual servers out of the kernel as it ends, also where its parent was killed.
+    if (noted := _recorded_process(call)) is not None:
+        # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
         both = [noted, *filter(None, [_checker(call, noted)])]
         if left := processes.end(both, [(SIGTERM, call.limit_s / 2), (SIGKILL, call.limit_s / 4)]):
-            fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
+            fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
     for ending in (*_PIDS.values(), "state"):
         _file(call, ending).unlink(missing_ok=True)
     return Exit.OK
 
 
 def _monitor(call: Call) -> Exit:
-    noted = _noted(call)
+    noted = _recorded_process(call)
     if noted is None:
         return Exit.NOT_RUNNING
     if not processes.lives(noted):
-        fail(Exit.NOT_RUNNING, f"keepalived (process {noted.pid}) has ended")
+        fail(Exit.NOT_RUNNING, f"keepalived (process {noted.pid}) has exited")
     if _checker(call, noted) is None:
-        fail(Exit.GENERIC, "keepalived runs without its checker")
+        fail(Exit.GENERIC, "keepalived's health checker process is not running")
     return Exit.OK
 
 
 def _reload(call: Call) -> Exit:
-    if (noted := _noted(call)) is not None:
+    if (noted := _recorded_process(call)) is not None:
         processes.send(noted, SIGHUP)
     return _monitor(call)
 
@@ -122,16 +123,22 @@ def _reload(call: Call) -> Exit:
 AGENT = Agent(
     name="ipvs",
     version="1.0",
-    short="Virtual servers of IPVS, with keepalived's health checks",
-    long="Runs 'keepalived --check' with a file of virtual servers: it fills the kernel's table and watches the real\n"
-    "servers, and does no VRRP. In a group it stands behind the addresses.",
+    short="IPVS load balancer with keepalived health checks",
+    long="Runs 'keepalived --check', which configures IPVS virtual servers and checks their real servers.\n"
+    "VRRP is not used. In a group, list this resource after the virtual IP addresses.",
     parameters=(
-        Parameter("config", "keepalived's file", "A keepalived.conf with virtual_server.", required=True, unique=True),
-        Parameter("program", "Program", "keepalived, or its full path.", default="keepalived"),
+        Parameter(
+            "config",
+            "Configuration file",
+            "Path of a keepalived.conf that contains virtual_server sections.",
+            required=True,
+            unique=True,
+        ),
+        Parameter("program", "Program", "Name or absolute path of the keepalived executable.", default="keepalived"),
         Parameter(
             "revision",
-            "Revision of the file",
-            "Any text. When it is changed keepalived reads its file again, and connections stay.",
+            "Configuration revision",
+            "Arbitrary text. Change it to make keepalived reload its configuration without dropping connections.",
             reloadable=True,
         ),
     ),

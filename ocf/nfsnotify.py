@@ -1,15 +1,15 @@
-"""nfsnotify: tells NFSv3 clients to reclaim their locks, once the address that they know is on this node.
+"""Resource agent that notifies NFSv3 clients to reclaim their locks once the virtual IP is on this node.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the nfsnotify agent in resource-agents, so existing configurations work unchanged.
 """
 
 import sys
 from pathlib import Path
 
-from ocf import agent, nfs_clients
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter
-from ocf.shell_words import words_of
+from ocf.lib import nfs_lock_recovery
+from ocf.lib.shell_arguments import split_parameter
 from ocf.state_file import read_state, write_state
 
 
@@ -18,19 +18,21 @@ def _state(call: Call) -> Path:
 
 
 def _validate(call: Call) -> None:
-    nfs_clients.addresses_of(call, "source_host")
-    words_of(call, "notify_args")
+    nfs_lock_recovery.addresses_of(call, "source_host")
+    split_parameter(call, "notify_args")
 
 
 def _start(call: Call) -> Exit:
     if _monitor(call) != Exit.OK:
-        nfs_clients.tell(nfs_clients.addresses_of(call, "source_host"), words_of(call, "notify_args"))
+        nfs_lock_recovery.notify_clients(
+            nfs_lock_recovery.addresses_of(call, "source_host"), split_parameter(call, "notify_args")
+        )
         write_state(_state(call), "")
     return Exit.OK
 
 
 def _stop(call: Call) -> Exit:
-    nfs_clients.end_telling()
+    nfs_lock_recovery.stop_notification()
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 
@@ -42,16 +44,16 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="nfsnotify",
     version="1.0",
-    short="Tells NFSv3 clients to reclaim their locks",
-    long="Belongs behind the shipped nfsserver, which has nfs_no_notify, and behind its address. Clients that are not\n"
-    "told believe to have locks that the server gives to others.",
+    short="Notifies NFSv3 clients to reclaim their locks",
+    long="Start this resource after the built-in nfsserver agent (with nfs_no_notify=true) and after its virtual IP.\n"
+    "Without a notification, clients keep relying on locks that the server may grant to other clients.",
     parameters=(
         Parameter(
             "source_host",
-            "Addresses of the server",
-            "The addresses that clients have mounted, with commas between them. Without it, the node's own.",
+            "Server addresses",
+            "Comma-separated list of the server addresses that clients mount. Defaults to the node's own address.",
         ),
-        Parameter("notify_args", "Options", "Further options for sm-notify."),
+        Parameter("notify_args", "Options", "Additional command-line options for sm-notify."),
     ),
     actions=(
         Action("start", 90),

@@ -1,8 +1,10 @@
-"""nfsserver: the kernel's NFS server, by the units of the system, with its clients' locks on a disk that moves along.
+"""Resource agent that runs the kernel's NFS server through systemd and keeps its lock state on shared storage.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged. A client gets its locks back where the next server knows of it (nfsdcld for NFSv4, statd for NFSv3) and is
-the same server to it (RFC 8881, 8.4.2.1: the scope, which Linux takes from the name of the host).
+It accepts the parameters of the nfsserver agent in resource-agents, so existing configurations work unchanged.
+
+A client can reclaim its locks after a failover under two conditions. The new server must have a record of the client
+(nfsdcld for NFSv4, statd for NFSv3). It must also report the same server scope (RFC 8881, 8.4.2.1), which Linux derives
+from the host name.
 """
 
 import os
@@ -10,22 +12,23 @@ import shutil
 import sys
 from pathlib import Path
 
-from ocf import agent, nfs_clients
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.machine_mounts import boot_devices
-from ocf.mounts import mounted_at, read_mounts
-from ocf.nfs_clients import STATE
+from ocf.lib import nfs_lock_recovery
+from ocf.lib.mounts import mounted_at, read_mounts
+from ocf.lib.nfs_lock_recovery import STATE
+from ocf.lib.run_program import run
+from ocf.lib.system_mounts import boot_devices
 from ocf.state_file import read_state, write_state
-from ocf.system_programs import run
 
 _SERVER, _MOUNTD, _STATD, _TRACKING = "nfs-server.service", "nfs-mountd.service", "rpc-statd.service", "nfsdcld.service"
 _UNITS = (_SERVER, _MOUNTD, _STATD, _TRACKING, "nfs-idmapd.service", "var-lib-nfs-rpc_pipefs.mount")
-"""All that keep something open in the directory of the state."""
+"""The systemd units that keep files open in the NFS state directory."""
 _NEEDED = ("rpcbind.service", "rpcbind.socket", "run-rpc_pipefs.mount")
 _RUNTIME = Path("/run/systemd/system")
 _THREADS = Path("/proc/fs/nfsd/threads")
 _ORDER = "[Unit]\nBefore=heartbeat.service pacekeeper-remoted.service\n"
-"""At a shutdown the cluster stops the server, behind its address."""
+"""A systemd drop-in that lets the cluster stop the NFS server, after its virtual IP, during a system shutdown."""
 _SCOPE = """\
 [Service]
 ExecStart=
@@ -34,12 +37,12 @@ ExecStart=unshare --uts sh -c 'echo {scope} >/proc/sys/kernel/hostname && exec r
 
 
 def _validate(call: Call) -> None:
-    nfs_clients.addresses_of(call, "nfs_ip")
+    nfs_lock_recovery.addresses_of(call, "nfs_ip")
     scope, shared = call.text("nfs_server_scope"), call.text("nfs_shared_infodir")
-    if scope and not (nfs_clients.HOST.fullmatch(scope) and len(scope) <= 64):
-        fail(Exit.NOT_CONFIGURED, f"parameter nfs_server_scope: {scope!r} is not like the name of a host")
+    if scope and not (nfs_lock_recovery.HOST.fullmatch(scope) and len(scope) <= 64):
+        fail(Exit.NOT_CONFIGURED, f"parameter nfs_server_scope: {scope!r} is not a valid host name")
     if shared and not shared.startswith("/"):
-        fail(Exit.NOT_CONFIGURED, f"parameter nfs_shared_infodir: {shared!r} is no path from the root directory on")
+        fail(Exit.NOT_CONFIGURED, f"parameter nfs_shared_infodir: {shared!r} is not an absolute path")
 
 
 def _is_installed() -> bool:
@@ -48,13 +51,13 @@ def _is_installed() -> bool:
 
 def _check_node(_: Call) -> Exit:
     if not _is_installed():
-        fail(Exit.NOT_INSTALLED, "it takes systemd and rpc.nfsd (Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils)")
+        fail(Exit.NOT_INSTALLED, "systemd and rpc.nfsd are required (Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils)")
     return Exit.OK
 
 
 def _states() -> dict[str, str]:
-    """Of the units: active, inactive, failed, …"""
-    said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "systemd does not answer")
+    """Return the systemd ActiveState of each NFS unit."""
+    said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "cannot query systemd")
     return dict(zip(_UNITS, said.split(), strict=False))
 
 
@@ -63,7 +66,7 @@ def _serves() -> bool:
 
 
 def _is_bound(call: Call) -> bool:
-    """Whether the server's state is the one that moves along."""
+    """Return whether the shared directory `nfs_shared_infodir` is mounted on the node's NFS state directory."""
     try:
         return STATE.samefile(call.text("nfs_shared_infodir"))
     except OSError:
@@ -71,7 +74,12 @@ def _is_bound(call: Call) -> bool:
 
 
 def _cannot_have_started(call: Call) -> bool:
-    """Return whether the parameters are invalid and no start has left a trace. A running server is the machine's."""
+    """Return whether this resource cannot have started the NFS server, so that any running server is not the
+    resource's.
+
+    This is the case if the parameters are invalid, and neither the systemd drop-in nor the bind mount that a start
+    creates exists.
+    """
     try:
         call.strict().check()
         _validate(call)
@@ -87,9 +95,13 @@ def _monitor(call: Call) -> Exit:
     if not _is_installed() or not (_serves() or (is_bound and _is_covered())):
         return Exit.NOT_RUNNING
     if not _serves():
-        fail(Exit.GENERIC, "the kernel's server has no threads")
+        fail(Exit.GENERIC, "the kernel's NFS server has no running threads")
     if call.text("nfs_shared_infodir") and not is_bound:
-        fail(Exit.GENERIC, "the server runs with a state of this node's: 'systemctl disable --now nfs-server'")
+        fail(
+            Exit.GENERIC,
+            "the NFS server is not using nfs_shared_infodir, so it may have been started outside the "
+            "cluster. Run 'systemctl disable --now nfs-server'",
+        )
     states = _states()
     for unit in (_SERVER, _MOUNTD, *([] if call.flag("nfsv4_only") else [_STATD])):
         if states.get(unit) not in ("active", "reloading"):
@@ -100,7 +112,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _is_covered() -> bool:
-    """Return whether a bind mount that does not come from /etc/fstab covers the node's own state directory."""
+    """Return whether the node's NFS state directory is hidden by a bind mount that does not come from /etc/fstab."""
     mounts, directory = read_mounts(), os.path.realpath(STATE)
     if sum(each.directory == directory for each in mounts) <= len(boot_devices(directory)):
         return False
@@ -112,29 +124,29 @@ def _start(call: Call) -> Exit:
     _check_node(call)
     if _serves() and _monitor(call) == Exit.OK:
         return Exit.OK
-    _stop_units()  # what runs already has the node's own state open
+    _stop_units()  # running units have the node's local state directory open
     if call.text("nfs_shared_infodir") and not _is_bound(call):
         _bind(Path(call.text("nfs_shared_infodir")))
-    nfs_clients.hold_back()
+    nfs_lock_recovery.defer_notification()
     _write_drop_ins(call.text("nfs_server_scope"))
-    run(["systemctl", "start", _SERVER], "it does not start")
+    run(["systemctl", "start", _SERVER], "cannot start the NFS server")
     if not call.flag("nfs_no_notify"):
         retry = call.text("nfs_smnotify_retry_time")
         options = [*(["-d"] if call.flag("nfs_notify_foreground") else []), *(["-m", retry] if retry else [])]
-        nfs_clients.tell(nfs_clients.addresses_of(call, "nfs_ip"), options)
+        nfs_lock_recovery.notify_clients(nfs_lock_recovery.addresses_of(call, "nfs_ip"), options)
     return _monitor(call)
 
 
 def _bind(shared: Path) -> None:
-    owner = nfs_clients.owner()
+    owner = nfs_lock_recovery.owner()
     try:
         (shared / "v4recovery").mkdir(parents=True, exist_ok=True)
-        nfs_clients.make_directories(shared / nfs_clients.own_directory().relative_to(STATE), owner)
+        nfs_lock_recovery.make_directories(shared / nfs_lock_recovery.statd_directory().relative_to(STATE), owner)
         (shared / "rmtab").touch()
-        (shared / "etab").write_bytes(b"")  # what is exported is said anew, by the resources behind this one
+        (shared / "etab").write_bytes(b"")  # the exportfs resources recreate the exports
     except OSError as error:
         fail(Exit.GENERIC, f"parameter nfs_shared_infodir: {error.filename}: {error.strerror}")
-    run(["mount", "--bind", str(shared), str(STATE)], f"{shared} can't be put at {STATE}")
+    run(["mount", "--bind", str(shared), str(STATE)], f"cannot bind-mount {shared} on {STATE}")
 
 
 def _drop_in(unit: str) -> Path:
@@ -148,7 +160,11 @@ def _write_drop_ins(scope: str) -> None:
 
 
 def _remove_drop_ins() -> None:
-    """Before a stop, which would wait for the end of heartbeat.service where that waits for this stop."""
+    """Remove the systemd drop-ins that order the NFS units relative to the cluster. Call this before stopping NFS.
+
+    Otherwise, a system shutdown would deadlock: the NFS units would wait for heartbeat.service to stop, while
+    heartbeat.service waits for this resource to stop.
+    """
     if files := [_drop_in(unit) for unit in _UNITS if _drop_in(unit).exists()]:
         for file in files:
             file.unlink()
@@ -156,28 +172,28 @@ def _remove_drop_ins() -> None:
 
 
 def _reload() -> None:
-    run(["systemctl", "daemon-reload"], "systemd does not read its units")
+    run(["systemctl", "daemon-reload"], "'systemctl daemon-reload' failed")
 
 
 def _stop_units() -> None:
     _remove_drop_ins()
     if busy := [unit for unit, state in _states().items() if state not in ("inactive", "failed")]:
-        run(["systemctl", "stop", *busy], "it does not stop")
-    if _serves():  # started without its unit
-        run(["rpc.nfsd", "0"], "it does not stop")
+        run(["systemctl", "stop", *busy], "cannot stop the NFS server")
+    if _serves():  # started outside systemd
+        run(["rpc.nfsd", "0"], "cannot stop the NFS server")
 
 
 def _stop(call: Call) -> Exit:
     if not _is_installed() or _cannot_have_started(call):
         return Exit.OK
     try:
-        nfs_clients.keep()
-    except OSError as error:  # a disk that has failed must not keep the server from stopping
-        sys.stderr.write(f"the clients that hold locks can't be kept: {error}\n")
-    nfs_clients.end_telling()
+        nfs_lock_recovery.save_clients()
+    except OSError as error:  # a failed disk must not prevent the stop
+        sys.stderr.write(f"cannot save the list of NFS clients that hold locks: {error}\n")
+    nfs_lock_recovery.stop_notification()
     _stop_units()
     if call.text("nfs_shared_infodir") and _is_covered():
-        run(["umount", str(STATE)], f"{STATE} can't be unmounted")
+        run(["umount", str(STATE)], f"cannot unmount {STATE}")
     return Exit.OK
 
 
@@ -185,61 +201,66 @@ AGENT = Agent(
     name="nfsserver",
     version="1.0",
     short="NFS server",
-    long="Starts and stops the kernel's NFS server by the units of systemd. Keep the system from starting it too:\n"
-    "systemctl disable --now nfs-server. Clients keep their locks over a takeover in a group of Filesystem, nfsserver\n"
-    "with nfs_shared_infodir, nfs_server_scope and nfs_no_notify, exportfs, the address and nfsnotify.",
+    long="Starts and stops the kernel's NFS server through systemd. Disable the system's own service with\n"
+    "'systemctl disable --now nfs-server'. To preserve client locks across a failover, set nfs_shared_infodir,\n"
+    "nfs_server_scope and nfs_no_notify, and use a group of Filesystem, nfsserver, exportfs, IPaddr2 and\n"
+    "nfsnotify.",
     parameters=(
         Parameter(
             "nfs_shared_infodir",
-            "Directory of the state",
-            "Where the server keeps which clients hold locks: on a filesystem that moves along.",
+            "Shared state directory",
+            "Directory in which the server records the clients that hold locks. It must fail over with the server.",
         ),
         Parameter(
             "nfs_server_scope",
-            "Name of the server",
-            "What the server calls itself on every node. NFSv4 clients reclaim nothing from one of another name.",
+            "Server scope",
+            "The identity that the NFS server presents to clients, whichever node it runs on. After a "
+            "failover,\nNFSv4 clients reclaim their locks only if this identity is unchanged.",
         ),
         Parameter(
             "nfs_no_notify",
-            "Tell no clients",
-            "Leave it to nfsnotify to tell NFSv3 clients of the start: where the address is started after the server.",
+            "Do not notify clients",
+            "Do not notify NFSv3 clients to reclaim their locks, and let an nfsnotify resource do so "
+            "instead.\nSet this if the virtual IP starts after the server.",
             kind="boolean",
             default="false",
         ),
         Parameter(
             "nfs_ip",
-            "Addresses of the server",
-            "From where NFSv3 clients are told of the start, with commas between them. They have to be there before.",
+            "Server addresses",
+            "Comma-separated source addresses for notifying NFSv3 clients. They must be up before the server starts.",
         ),
         Parameter(
             "nfs_notify_foreground",
-            "Wait for the clients",
-            "The start ends only when all NFSv3 clients have been told.",
+            "Wait for notifications",
+            "Make the start wait until all NFSv3 clients have been notified.",
             kind="boolean",
             default="false",
         ),
         Parameter(
             "nfs_smnotify_retry_time",
-            "Time for the clients",
-            "For how many minutes clients that do not answer are called; 0: for ever.",
+            "Notification retry period",
+            "Number of minutes for which the server keeps trying to notify unreachable NFSv3 clients to "
+            "reclaim their locks. Use 0 to retry indefinitely.",
             kind="integer",
         ),
         Parameter(
             "nfsv4_only",
             "NFSv4 only",
-            "It works without statd. Which versions are served is said in /etc/nfs.conf.",
+            "Do not require rpc.statd, which NFSv4 does not use, to be running. This parameter does not "
+            "disable NFSv3.\nTo select the NFS versions that the server offers, edit /etc/nfs.conf.",
             kind="boolean",
             default="false",
         ),
         Parameter(
             "nfs_init_script",
             "Init script",
-            "Accepted so that configurations move unchanged; the server is started by its unit.",
+            "Accepted for compatibility and ignored. The server is started through systemd.",
         ),
         Parameter(
             "rpcpipefs_dir",
             "Directory of rpc_pipefs",
-            "Accepted so that configurations move unchanged; it is mounted where /etc/nfs.conf says.",
+            "Accepted for compatibility and ignored. Set the rpc_pipefs mount point in /etc/nfs.conf.",
         ),
     ),
     actions=(

@@ -1,7 +1,6 @@
-"""nginx: the nginx web and proxy server, with Debian's layout or a configuration of its own.
+"""Resource agent for the nginx web and proxy server, with the distribution's configuration or a custom one.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the nginx agent in resource-agents, so existing configurations work unchanged.
 """
 
 import os
@@ -11,12 +10,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from ocf import agent, processes, web_server
+from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import web_server
+from ocf.lib.run_program import run
+from ocf.lib.shell_arguments import split_parameter
+from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
-from ocf.shell_words import words_of
-from ocf.system_programs import run
-from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
 
 _PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
 _PIDFILE = re.compile(r"(?:^|[;\s])pid\s+([^;]+);", re.MULTILINE)
@@ -26,8 +26,11 @@ _STATUS_PAGE = "/nginx_status"
 
 
 def _arguments(call: Call, extra: str = "") -> list[str]:
-    """Configuration and options. The program takes one -g alone, so that ours is added to the user's."""
-    options = words_of(call, "options")
+    """Return nginx's command-line arguments.
+
+    The directives in `extra` are merged into the user's -g option, because nginx accepts only one such option.
+    """
+    options = split_parameter(call, "options")
     if "-g" in options[:-1]:
         where = options.index("-g")
         extra = f"{options[where + 1]} {extra}"
@@ -37,13 +40,13 @@ def _arguments(call: Call, extra: str = "") -> list[str]:
 
 
 def _named_pidfile(call: Call, program: str) -> str:
-    """The pid file that configuration or options name; empty for none. Raises AgentError for a wrong configuration."""
-    text = run([program, *_arguments(call), "-T"], "the configuration is refused")
-    found = _PIDFILE.search(" ".join(words_of(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
+    """Return the pid file that the configuration or options set, or "". Raise AgentError if they are invalid."""
+    text = run([program, *_arguments(call), "-T"], "invalid nginx configuration")
+    found = _PIDFILE.search(" ".join(split_parameter(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
     name = found[1].strip().strip("\"'") if found else ""
     if not name or name.startswith("/"):
         return name
-    prefix = _PREFIX.search(run([program, "-V"], "it does not tell its version"))
+    prefix = _PREFIX.search(run([program, "-V"], "cannot query the nginx build options"))
     return os.path.join(prefix[1] if prefix else "/", name)
 
 
@@ -63,7 +66,7 @@ def _server(call: Call) -> Server:
 def _check_files(call: Call, program: str) -> None:
     configuration = call.text("configfile")
     if not program:
-        fail(Exit.NOT_INSTALLED, f"there is neither {call.text('httpd')} nor another nginx on this node")
+        fail(Exit.NOT_INSTALLED, f"nginx is not installed at {call.text('httpd')} or any standard path")
     if configuration and not os.path.isfile(configuration):
         fail(Exit.NOT_INSTALLED, f"parameter configfile: there is no file {configuration}")
 
@@ -73,25 +76,25 @@ def _validate(call: Call) -> None:
         check_url(name, call.text(name))
     for name in ("status10regex", "test20regex"):
         expression(call.text(name))
-    words_of(call, "options")
+    split_parameter(call, "options")
 
 
 def _check(call: Call, found: RunningServer) -> None:
-    """What a monitor of this level looks at, besides the process."""
+    """Run the additional health check for the monitor's OCF_CHECK_LEVEL. Do nothing if that level has no such check."""
     if call.check_level >= 30:
         _run_command(call)
     elif call.check_level >= 20 and (file := call.text("test20conffile")):
-        read_check(Path(file), call.text("test20name"), base_of(call, found)).run(PAGE_S)
+        read_check(Path(file), call.text("test20name"), base_url(call, found)).run(PAGE_S)
     elif call.check_level >= 20:
-        _look_at(call, found, call.text("test20url"), call.text("test20regex"))
+        _check_page(call, found, call.text("test20url"), call.text("test20regex"))
     elif call.check_level >= 10:
-        _look_at(call, found, call.text("status10url") or _STATUS_PAGE, call.text("status10regex"))
+        _check_page(call, found, call.text("status10url") or _STATUS_PAGE, call.text("status10regex"))
 
 
-def _look_at(call: Call, found: RunningServer, url: str, match: str) -> None:
+def _check_page(call: Call, found: RunningServer, url: str, match: str) -> None:
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 20 needs test20url and test20regex, or test20conffile")
-    Check(base_of(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
+    Check(base_url(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
 
 
 def _run_command(call: Call) -> None:
@@ -116,7 +119,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _reload(call: Call) -> Exit:
-    """Let it read its configuration again, if that is a good one; a server that does not run is started."""
+    """Validate the configuration and make nginx reload it. Start the server if it is not running."""
     server = _server(call)
     server.plan()
     found = web_server.running(call, server)
@@ -135,67 +138,79 @@ AGENT = Agent(
     name="nginx",
     version="1.0",
     short="nginx web and proxy server",
-    long="Starts and ends an nginx server, and watches its main process. Monitors with OCF_CHECK_LEVEL 10, 20 and 30\n"
-    "also look at its status page, at another page, or run a command. Its configuration may be that of the\n"
-    "distribution or a file of its own. Keep the system from starting it too: systemctl disable nginx.\n"
-    "A stop lets it finish its requests for half of the time that it has.",
+    long="Starts and stops an nginx server and monitors its main process. A monitor with OCF_CHECK_LEVEL 10 also\n"
+    "checks the status page, level 20 checks another page, and level 30 runs a command. The server can use the\n"
+    "distribution's configuration or a custom file. Disable the system's own service with\n"
+    "'systemctl disable nginx'. A stop allows half of its timeout for current requests to finish.",
     parameters=(
         Parameter(
             "configfile",
             "Configuration file",
-            "The server's main file. Without it, the one that the program was built for.",
+            "The main configuration file. Defaults to the path that is compiled into nginx.",
             unique=True,
         ),
         Parameter(
             "httpd",
             "Program",
-            "The server's program. Where it is not there, the distribution's is taken.",
+            "Path of the server executable. If it does not exist, the standard paths are searched.",
             default="/usr/sbin/nginx",
         ),
         Parameter(
             "port",
             "Port",
-            "The port at which monitors ask, for URLs without a host. Without it, one at which the server listens.",
+            "The port that monitors use for URLs without a host. Defaults to a port on which the server listens.",
             kind="integer",
             reloadable=True,
         ),
         Parameter(
             "status10url",
-            "Page at level 10",
-            "The page that monitors of level 10 look at: a URL, or a path on this server. It is asked for from the\n"
-            "loopback address. Without it, /nginx_status, where the configuration has to have stub_status.",
+            "URL for check level 10",
+            "The page that monitors of level 10 request from the loopback address: a URL, or a path on this server.\n"
+            "Defaults to /nginx_status, for which stub_status must be configured.",
             reloadable=True,
         ),
         Parameter(
             "status10regex",
-            "Content at level 10",
-            "An extended regular expression that a line of the page has to match, in any case.",
+            "Expected content for check level 10",
+            "A case-insensitive extended regular expression that must match a line of the page at status10url.",
             default="Reading: [0-9]+ Writing: [0-9]+ Waiting: [0-9]+",
             reloadable=True,
         ),
         Parameter(
             "testclient",
             "HTTP client",
-            "Accepted so that configurations move unchanged; the agent asks for pages itself.",
+            "Accepted for compatibility and ignored. The agent has a built-in HTTP client.",
             reloadable=True,
         ),
-        Parameter("test20url", "Page at level 20", "The same for monitors of level 20.", reloadable=True),
-        Parameter("test20regex", "Content at level 20", "What a line of test20url has to match.", reloadable=True),
+        Parameter(
+            "test20url", "URL for check level 20", "The URL or path that monitors of level 20 request.", reloadable=True
+        ),
+        Parameter(
+            "test20regex",
+            "Expected content for check level 20",
+            "A regular expression that must match a line of the page at test20url.",
+            reloadable=True,
+        ),
         Parameter(
             "test20conffile",
-            "File with tests",
-            "Holds a test for level 20 that nobody else shall read: lines with test NAME, url, match, user, password,\n"
-            "end.",
+            "Test definition file",
+            "A file that defines the test for check level 20, which keeps passwords out of the CIB. A test consists\n"
+            "of the line 'test NAME', lines that begin with url, match, user and password, and the line 'end'.",
             reloadable=True,
         ),
-        Parameter("test20name", "Name of the test", "Which test of that file; the first without it.", reloadable=True),
+        Parameter(
+            "test20name",
+            "Name of the test",
+            "The test to use from test20conffile. Defaults to the first.",
+            reloadable=True,
+        ),
         Parameter(
             "external_monitor30_cmd",
-            "Command at level 30",
-            "A command of the shell; the server works when it exits with 0.",
+            "Command for check level 30",
+            "A shell command that monitors of level 30 run. Exit status 0 means that the server is healthy.",
             reloadable=True,
         ),
-        Parameter("options", "Options", "Further options for the start of the server."),
+        Parameter("options", "Options", "Additional command-line options for the server."),
     ),
     actions=(
         Action("start", 40),
@@ -215,7 +230,7 @@ AGENT = Agent(
         "stop": _stop,
         "monitor": _monitor,
         "reload": _reload,
-        "reload-agent": lambda _: Exit.OK,  # what can be reloaded is for monitors, which read it each time
+        "reload-agent": lambda _: Exit.OK,  # only monitors use the reloadable parameters
         "validate-all": _check_node,
     },
     validate=_validate,

@@ -1,6 +1,6 @@
-"""Whether a page has what it should: an expression that one of its lines matches, as with `grep -Ei`.
+"""Check that a web page has a line that matches a regular expression, as `grep -Ei` would.
 
-Several such checks, with passwords, can stand in a file, in the format of resource-agents: `test NAME`, then lines with
+Checks, including passwords, can also be read from a file in the format of resource-agents: `test NAME`, then lines for
 url, match, user and password, then `end`.
 """
 
@@ -9,46 +9,49 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ocf.agent import Exit, fail
-from ocf.http_page import PageError, fetch, read_url
+from ocf.lib.http_client import PageError, fetch, read_url
 
 _CLASSES = {"space": r"\s", "digit": r"\d", "alpha": "a-zA-Z", "alnum": "a-zA-Z0-9", "upper": "A-Z", "lower": "a-z",
             "blank": r" \t", "xdigit": "0-9a-fA-F", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
 _KEYWORDS = ("url", "match", "user", "password", "client", "client_opts")
-"""The last two name another program; here they have no effect."""
+"""The keywords of a test definition. `client` and `client_opts` are accepted but ignored."""
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One page."""
+    """A URL to fetch, the regular expression that the page must match, and optional credentials."""
 
     url: str
     match: str
     user: str = ""
 
     def run(self, limit_s: float) -> None:
-        """Raises AgentError when the page is not there, or not as it should be."""
+        """Fetch the web page.
+
+        Raise AgentError if the request fails or no line of the page matches the regular expression.
+        """
         try:
             page = fetch(self.url, limit_s, self.user)
         except PageError as error:
             fail(Exit.GENERIC, f"{self.url}: {error}")
         if not page.good:
-            fail(Exit.GENERIC, f"{self.url} answers with status {page.status}")
+            fail(Exit.GENERIC, f"{self.url} returned HTTP status {page.status}")
         wanted = expression(self.match)
         if not any(wanted.search(line) for line in page.text.splitlines()):
             fail(Exit.GENERIC, f"{self.url} has no line that matches {self.match!r}")
 
 
 def expression(text: str) -> re.Pattern[str]:
-    """An extended expression, whatever the case of the letters. Raises AgentError."""
+    """Compile a case-insensitive POSIX extended regular expression. Raise AgentError if it is invalid."""
     known = re.sub(r"\[:(\w+):\]", lambda found: _CLASSES.get(found[1], found[0]), text)
     try:
         return re.compile(known, re.IGNORECASE)
     except re.error as error:
-        fail(Exit.NOT_CONFIGURED, f"{text!r} is no regular expression: {error}")
+        fail(Exit.NOT_CONFIGURED, f"{text!r} is not a valid regular expression: {error}")
 
 
 def check_url(name: str, text: str) -> None:
-    """Raises AgentError where a parameter is neither a URL nor a path."""
+    """Raise AgentError if a parameter is neither a URL nor an absolute path."""
     if text and not text.startswith("/"):
         try:
             read_url(text)
@@ -57,9 +60,10 @@ def check_url(name: str, text: str) -> None:
 
 
 def read_check(path: Path, name: str, server: str) -> Check:
-    """The check of this name in a file, the first one without a name. Raises AgentError.
+    """Read the definition of an HTTP health check from a file. Raise AgentError on failure.
 
-    `server`: what is put before a URL that is only a path.
+    `name` selects the check. If it is empty, the first check in the file is used. `server` is the base URL for a check
+    that gives only a path.
     """
     try:
         lines = path.read_text(encoding="utf-8").splitlines()
@@ -76,9 +80,13 @@ def read_check(path: Path, name: str, server: str) -> Check:
         elif key in _KEYWORDS:
             found[key] = value.strip()
         elif key and not key.startswith("#"):
-            fail(Exit.NOT_CONFIGURED, f"{path}, line {number}: {key!r} is none of {', '.join(_KEYWORDS)}, end")
+            fail(
+                Exit.NOT_CONFIGURED,
+                f"{path}, line {number}: {key!r} is not a valid keyword (valid keywords: "
+                f"{', '.join((*_KEYWORDS, 'end'))})",
+            )
     if not found or not found.get("url") or not found.get("match"):
-        fail(Exit.NOT_CONFIGURED, f"{path} has no test {name or 'at all'} with url and match")
+        fail(Exit.NOT_CONFIGURED, f"{path} has no test {name or 'definition'} with both 'url' and 'match'")
     user = f"{found['user']}:{found.get('password', '')}" if found.get("user") else ""
     url = found["url"]
     return Check(server + url if url.startswith("/") else url, found["match"], user)

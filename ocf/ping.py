@@ -1,6 +1,6 @@
-"""ping: how many of some hosts answer, as an attribute of the node that constraints can refer to.
+"""Resource agent that pings a list of hosts and stores the number of reachable ones in a node attribute.
 
-Parameters and meta-data are those of the agent of the same name in Pacemaker, so that configurations move unchanged.
+It accepts the parameters of Pacemaker's ping agent, so existing configurations work unchanged.
 """
 
 import contextlib
@@ -12,27 +12,28 @@ import threading
 import time
 from collections.abc import Sequence
 
-from ocf import agent, icmp
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import call_tool
-from ocf.icmp import Target
+from ocf.lib import icmp
+from ocf.lib.cluster_tools import call_tool
+from ocf.lib.icmp import Target
 from ocf.state_file import Marker
 
 _TOOL = "attrd_updater"
 _UNITS_S = {"us": 1e-6, "ms": 1e-3, "msec": 1e-3, "": 1.0, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0,
             "hr": 3600.0}  # fmt: skip
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
-_LEAVE_BY = re.compile(r"(?:^|\s)-[IS]\s*(\S+)")
+_SOURCE_OPTION = re.compile(r"(?:^|\s)-[IS]\s*(\S+)")
 _ATTEMPTS_MAX = 100
 _TIMEOUT_S = 2.0
-"""Also where 0 is asked for, in which no answer can come."""
+"""The reply timeout that replaces a configured timeout of 0, within which no reply could arrive."""
 
 
-# Addresses of many hosts, looked up at the same time: a name server that is gone holds up none but its own names.
+# Host names are resolved in parallel, so that an unresponsive name server delays only the names that need it.
 
 
 def look_up(hosts: Sequence[str], limit_s: float) -> dict[str, list[Target]]:
-    """The addresses of each host, IPv4 and IPv6; none for a host that was not found in time."""
+    """Resolve each host to its IPv4 and IPv6 addresses. A host that is not resolved in time gets an empty list."""
     found: dict[str, list[Target]] = {}
     names = []
     for host in dict.fromkeys(hosts):
@@ -59,11 +60,11 @@ def _addresses(host: str, flags: int) -> list[Target]:
     return [Target(family, address) for family, _, _, _, address in answers]  # type: ignore[arg-type]
 
 
-# ---
+# Agent actions
 
 
 def _seconds(call: Call, name: str) -> float:
-    """A duration: seconds, or with a unit. Raises AgentError for anything else."""
+    """Return a duration parameter in seconds. The unit is optional. Raise AgentError if the value is invalid."""
     text = call.text(name).strip()
     number = text.rstrip("abcdefghijklmnopqrstuvwxyz")
     try:
@@ -71,7 +72,7 @@ def _seconds(call: Call, name: str) -> float:
     except (ValueError, KeyError):
         value = -1.0
     if not 0 <= value < math.inf:
-        fail(Exit.NOT_CONFIGURED, f"parameter {name}: {text!r} is no duration, such as 5s or 500ms")
+        fail(Exit.NOT_CONFIGURED, f"parameter {name}: {text!r} is not a duration such as 5s or 500ms")
     return value
 
 
@@ -80,49 +81,49 @@ def _hosts(call: Call) -> list[str]:
 
 
 def _source(call: Call) -> str:
-    """Where the requests leave: what stands behind -I (ping's) or -S (fping's) in the options."""
-    found = _LEAVE_BY.search(call.text("options"))
+    """Return the source address or interface that -I (ping) or -S (fping) specifies in `options`."""
+    found = _SOURCE_OPTION.search(call.text("options"))
     return found[1] if found else ""
 
 
 def _validate(call: Call) -> None:
     if not _hosts(call):
-        fail(Exit.NOT_CONFIGURED, "parameter host_list: no host is named")
+        fail(Exit.NOT_CONFIGURED, "parameter host_list: at least one host is required")
     if not _ATTRIBUTE.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} can't be the name of an attribute")
+        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not a valid attribute name")
     for name in ("dampen", "timeout", "interval"):
         _seconds(call, name)
     if not 1 <= call.number("attempts") <= _ATTEMPTS_MAX:
-        fail(Exit.NOT_CONFIGURED, f"parameter attempts: {call.text('attempts')!r} is not from 1 to {_ATTEMPTS_MAX}")
+        fail(Exit.NOT_CONFIGURED, f"parameter attempts: {call.text('attempts')!r} is not between 1 and {_ATTEMPTS_MAX}")
 
 
 def _reached(call: Call) -> list[str]:
-    """The hosts that answer. Raises AgentError where none can be asked."""
+    """Ping the hosts and return those that reply. Raise AgentError if ICMP cannot be sent."""
     timeout_s = _seconds(call, "timeout") or _TIMEOUT_S
     patience = icmp.EchoSchedule(call.number("attempts"), _seconds(call, "interval"), timeout_s)
     addresses = look_up(_hosts(call), patience.timeout_s)
     asked = [(host, target) for host, targets in addresses.items() for target in targets][: icmp.TARGETS_MAX]
     try:
-        answered = icmp.answering([target for _, target in asked], patience, _source(call))
+        answered = icmp.ping_targets([target for _, target in asked], patience, _source(call))
     except PermissionError:
-        fail(Exit.PERMISSION, "this process may send no ICMP: neither ping sockets nor raw ones are permitted")
+        fail(Exit.PERMISSION, "cannot send ICMP: the process may open neither ping sockets nor raw sockets")
     except OSError as error:
-        fail(Exit.GENERIC, f"no ICMP can be sent{' by ' + _source(call) if _source(call) else ''}: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot send ICMP{' from ' + _source(call) if _source(call) else ''}: {error.strerror}")
     reached = {asked[number][0] for number in answered}
     if call.text("debug").lower() not in ("", "false", "0"):
         for host, targets in addresses.items():
             if host not in reached:
-                sys.stderr.write(f"{host} {'does not answer' if targets else 'has no address'}\n")
+                sys.stderr.write(f"{host} {'does not answer' if targets else 'cannot be resolved'}\n")
     return [host for host in addresses if host in reached]
 
 
 def _update(call: Call) -> Exit:
-    """Ask the hosts, and let the cluster know."""
+    """Ping the hosts and update the node attribute."""
     score = len(_reached(call)) * call.number("multiplier")
-    # start and reload set the dampening too, which the attribute keeps
+    # Start and reload also set the dampening delay, which the attribute retains.
     how = "--update" if call.meta("name") == "monitor" else "--update-both"
     if wrong := call_tool(_TOOL, "--name", call.text("name"), how, str(score), "--delay", call.text("dampen")):
-        fail(Exit.GENERIC, f"{call.text('name')} = {score} can't be told to the cluster: {wrong}")
+        fail(Exit.GENERIC, f"cannot set node attribute {call.text('name')} to {score}: {wrong}")
     if call.text("failure_score") and score < call.number("failure_score"):
         fail(Exit.GENERIC, f"{call.text('name')} is {score}, less than failure_score ({call.text('failure_score')})")
     return Exit.OK
@@ -137,7 +138,7 @@ def _stop(call: Call) -> Exit:
     Marker(call, "ping", "pidfile").remove()
     name = call.text("name")
     if _ATTRIBUTE.fullmatch(name) and (wrong := call_tool(_TOOL, "--name", name, "--delete")):
-        sys.stderr.write(f"{wrong}\n")  # it ends with the node's stay in the cluster at the latest
+        sys.stderr.write(f"{wrong}\n")  # the attribute is deleted anyway when the node leaves the cluster
     return Exit.OK
 
 
@@ -151,80 +152,87 @@ AGENT = Agent(
     name="ping",
     version="1.0",
     short="Connectivity of the node",
-    long="Counts at each monitor the hosts that answer to ICMP echo requests, and keeps the count, multiplied, in an\n"
-    "attribute of the node. A location rule on it keeps resources where the network is:\n"
+    long="Each monitor pings all hosts in parallel and stores the number of reachable hosts, times the multiplier, in\n"
+    "a node attribute. Use a location rule to keep resources on nodes that have connectivity:\n"
     "location with-network web rule -inf: not_defined pingd or pingd lte 0\n"
-    "Run it as a clone, so that every node has the attribute. All hosts are asked at the same time.",
+    "Run this resource as a clone, so that every node has the attribute.",
     parameters=(
         Parameter(
             "pidfile",
             "State file",
-            "The file that says that the resource runs; there is no process.",
+            "The file that marks the resource as running. The agent has no daemon, so the file holds no pid.",
             unique=True,
         ),
         Parameter(
             "dampen",
             "Dampening interval",
-            "How long the cluster waits for more changes, on any node, before it heeds them all; given to\n"
-            "attrd_updater.",
+            "How long the cluster waits before it acts on a change of the ping attribute, so that the "
+            "other nodes\ncan report their changes too. The value is passed to attrd_updater.",
             default="5s",
             reloadable=True,
         ),
-        Parameter("name", "Attribute name", "The node attribute, as rules name it.", default="pingd", unique=True),
-        Parameter("multiplier", "Value of a host", "What each host counts that answers.", kind="integer", default="1"),
+        Parameter("name", "Attribute name", "Name of the node attribute to set.", default="pingd", unique=True),
+        Parameter(
+            "multiplier",
+            "Score per host",
+            "The amount that each reachable host adds to the node attribute.",
+            kind="integer",
+            default="1",
+        ),
         Parameter(
             "host_list",
-            "Hosts to ask",
-            "Names and addresses (IPv4, IPv6), with spaces between them. A name counts as answering if one of its\n"
-            "addresses does. Take what is behind the node's own network card, such as the router, and more than one.",
+            "Hosts to ping",
+            "Space-separated host names and IPv4 or IPv6 addresses. A name is reachable if any of its addresses\n"
+            "replies. Choose several hosts on the network that the resources need, such as routers.",
             required=True,
         ),
         Parameter(
             "attempts",
             "Number of requests",
-            "How often a host is asked before it counts as gone.",
+            "Number of unanswered echo requests after which a host is considered unreachable.",
             kind="integer",
             default="3",
             reloadable=True,
         ),
         Parameter(
             "timeout",
-            "Time for an answer",
-            "How long the answer to the last request may take; seconds, or with a unit.",
+            "Reply timeout",
+            "How long to wait for a reply to the last request. The default unit is seconds.",
             default="2",
             reloadable=True,
         ),
         Parameter(
             "interval",
             "Time between two requests",
-            "How long after a request without an answer the next one goes out; seconds, or with a unit.",
+            "How long to wait for a reply before sending the next request. The default unit is seconds.",
             default="1",
             reloadable=True,
         ),
         Parameter(
             "options",
-            "Options of ping",
-            "-I ADDRESS or -I INTERFACE (also -S): where the requests leave. Other options of ping(8) or fping(8) are\n"
-            "accepted and have no effect, because neither is used.",
+            "Ping options",
+            "Use -I ADDRESS or -I INTERFACE (or -S) to select the source of the requests. Other ping(8) and fping(8)\n"
+            "options are ignored, because the agent uses neither program.",
             default="",
         ),
         Parameter(
             "failure_score",
-            "Least value",
-            "The resource fails where the attribute's value is below this. Without it, it never fails for that.",
+            "Minimum score",
+            "The resource fails if the node attribute's value (reachable hosts times the multiplier) is "
+            "below this number. By default there is no minimum.",
             kind="integer",
         ),
         Parameter(
             "use_fping",
             "Use fping",
-            "Accepted so that configurations move unchanged; the agent sends its requests itself.",
+            "Accepted for compatibility and ignored. The agent sends ICMP requests itself.",
             kind="boolean",
             default="1",
         ),
         Parameter(
             "debug",
-            "Name silent hosts",
-            "true or verbose: tell in the log which hosts did not answer.",
+            "Log unreachable hosts",
+            "Set to true or verbose to log the hosts that do not reply.",
             default="false",
             reloadable=True,
         ),

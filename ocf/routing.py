@@ -1,12 +1,13 @@
-"""routing: routes and rules that a node has only while it has a service's addresses."""
+"""Resource agent for routes and policy routing rules that fail over with a virtual IP."""
 
 import re
 import sys
 from itertools import pairwise
 from pathlib import Path
 
-from ocf import agent, iproute
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import iproute
 from ocf.state_file import read_state, write_state
 
 _PROTOCOL = "18"
@@ -14,9 +15,9 @@ _PROTOCOL = "18"
 _VERBS = ("add", "append", "prepend")
 _PREFERENCE = ("preference", "priority", "pref", "prio", "order")
 _IPV6 = re.compile(r"[0-9a-f.]*:[0-9a-f.]*:[0-9a-f:.]*(/\d+)?", re.IGNORECASE)
-_THERE = ("File exists",)
+_ALREADY_EXISTS = ("File exists",)
 _REFUSED = ("not permitted", "Permission denied")
-"""Every other complaint at a removal says that there is no such thing: it went with its interface, or never came."""
+"""The errors that make a removal fail. Any other error means that the entry does not exist."""
 
 
 def _entries(call: Call, name: str) -> list[list[str]]:
@@ -51,8 +52,11 @@ def _state(call: Call) -> Path:
 
 def _validate(call: Call) -> None:
     for words in _entries(call, "rules"):
-        if not set(words) & set(_PREFERENCE):  # without one the kernel takes the same rule again and again
-            fail(Exit.NOT_CONFIGURED, f"parameter rules: {' '.join(words)!r} needs a preference, as 'preference 100'")
+        if not set(words) & set(_PREFERENCE):  # without a preference, the kernel accepts duplicate rules
+            fail(
+                Exit.NOT_CONFIGURED,
+                f"parameter rules: {' '.join(words)!r} needs a preference, such as 'preference 100'",
+            )
 
 
 def _recorded(call: Call) -> list[list[str]]:
@@ -64,16 +68,19 @@ def _record(call: Call, commands: list[list[str]]) -> None:
 
 
 def _add(call: Call) -> Exit:
-    """Add the missing entries. The state file lists the entries that a stop must remove."""
+    """Add the configured routes and routing rules that are missing.
+
+    Record in the state file which of them a stop must remove.
+    """
     for command in _commands(call):
         recorded = _recorded(call)
         if command in recorded:
-            iproute.change(*command, harmless=_THERE)
+            iproute.change(*command, harmless=_ALREADY_EXISTS)
             continue
         _record(call, [*recorded, command])  # first, in case the agent is killed
         is_ours = False
         try:
-            is_ours = iproute.change(*command, harmless=_THERE) or ("protocol", _PROTOCOL) in pairwise(command)
+            is_ours = iproute.change(*command, harmless=_ALREADY_EXISTS) or ("protocol", _PROTOCOL) in pairwise(command)
         finally:
             if not is_ours:
                 _record(call, recorded)
@@ -89,7 +96,7 @@ def _stop(call: Call) -> Exit:
     for family, kind, _, *words in reversed(_recorded(call)):
         said = iproute.ip(family, kind, "delete", *words).stderr
         if any(text in said for text in _REFUSED):
-            fail(Exit.PERMISSION, f"the {kind} {' '.join(words)} can't be removed: {said.strip()}")
+            fail(Exit.PERMISSION, f"cannot remove the {kind} {' '.join(words)}: {said.strip()}")
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 
@@ -103,21 +110,23 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="routing",
     version="1.0",
-    short="Routes and rules that move with a service",
-    long="Adds routes and rules of policy routing, and removes them. A monitor puts back what is gone, and fails\n"
-    "where it can't. In a group it stands behind the addresses. It needs the program ip.",
+    short="Routes and policy routing rules",
+    long="Adds and removes routes and policy routing rules. The monitor restores missing entries, and fails if it\n"
+    "cannot. In a group, list this resource after the virtual IP addresses. It requires the ip command.",
     parameters=(
         Parameter(
             "routes",
             "Routes",
-            "As behind 'ip route add', with semicolons between them: 10.1.0.0/16 via 192.0.2.1; blackhole 10.2.0.0/16\n"
-            "A route goes before equal ones, unless it begins with add or append. Then inet6 may stand, for IPv6\n"
-            "where no address tells it.",
+            "Semicolon-separated arguments for 'ip route add', such as:\n10.1.0.0/16 via 192.0.2.1; "
+            "blackhole 10.2.0.0/16\nBy default, a route takes precedence over existing equivalent "
+            "routes. To use 'ip route add' or\n'ip route append' behaviour instead, begin the entry "
+            "with 'add' or 'append'. For an IPv6 route\nthat contains no IPv6 address, write 'inet6' "
+            "before the destination.",
         ),
         Parameter(
             "rules",
             "Rules",
-            "As behind 'ip rule add', each with a preference, with semicolons between them:\n"
+            "Semicolon-separated arguments for 'ip rule add'. Each rule needs a preference, such as:\n"
             "from 192.0.2.10 table 7 preference 100",
         ),
     ),

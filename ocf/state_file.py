@@ -1,4 +1,4 @@
-"""State files: how an agent without a process of its own remembers that it was started."""
+"""State files, in which an agent without a daemon records that its resource is running."""
 
 import os
 from pathlib import Path
@@ -6,33 +6,33 @@ from pathlib import Path
 from ocf.agent import Call, Exit, fail
 
 _MARKER_TEXTS = ("", "promoted", "unpromoted", "master", "slave")
-"""The contents that Dummy, Stateful, ping and their namesakes write."""
+"""The file contents that the built-in and upstream Dummy, Stateful and ping agents write."""
 _HEAD_BYTES = 256
 
 
 def state_path(call: Call, agent: str, parameter: str) -> Path:
-    """The file that the parameter names, or one named after the agent and the instance."""
+    """Return the state file that a parameter specifies, or a default derived from the agent and resource names."""
     given = call.text(parameter)
     return Path(given) if given else call.state_directory / f"{agent}-{call.instance}.state"
 
 
 def write_state(path: Path, text: str) -> None:
-    """Create it, with its directory. Raises AgentError when that is not possible."""
+    """Write a state file, creating its directory if necessary. Raise AgentError on failure."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")
     except OSError as error:
-        fail(Exit.GENERIC, f"state file {path} can't be written: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot write state file {path}: {error.strerror}")
 
 
 def read_state(path: Path) -> str | None:
-    """What it holds; None when it does not exist. Raises AgentError when it can't be read."""
+    """Return the content of a state file, or None if it does not exist. Raise AgentError if it cannot be read."""
     try:
         return path.read_text(encoding="utf-8", errors="replace")
     except FileNotFoundError:
         return None
     except OSError as error:
-        fail(Exit.GENERIC, f"state file {path} can't be read: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot read state file {path}: {error.strerror}")
 
 
 def head_of(path: Path) -> str | None:
@@ -47,9 +47,10 @@ def head_of(path: Path) -> str | None:
 
 
 class Marker:
-    """A file whose existence means that a resource is running.
+    """A state file whose existence means that a resource is running.
 
-    A parameter can name any path. If the file there has other content, it is never overwritten or removed.
+    The path comes from a resource parameter and could name any file, so a file with unexpected content is never
+    overwritten or removed.
     """
 
     def __init__(self, call: Call, agent: str, parameter: str) -> None:
@@ -58,7 +59,7 @@ class Marker:
         self._is_default = not call.text(parameter)
 
     def read(self) -> str | None:
-        """Return the content, or None if the resource is not running."""
+        """Return the content of the state file, or None if the resource is not running."""
         if self._is_default:
             return read_state(self._path)
         text = head_of(self._path)
@@ -71,6 +72,6 @@ class Marker:
         write_state(self._path, text)
 
     def remove(self) -> None:
-        """Remove the file if it is a marker."""
+        """Remove the state file, unless its content shows that the agent did not write it."""
         if self.read() is not None:
             self._path.unlink(missing_ok=True)

@@ -1,6 +1,7 @@
-"""track: whether a script succeeds, an interface has its link or a process runs, as an attribute of the node.
+"""Resource agent that stores the state of a script, interface, process or file in a node attribute.
 
-What is tracked is neither started nor stopped, and its failure is none of this resource: rules draw the conclusions.
+The agent does not start or stop the tracked object, and a failed check does not fail the resource. Location rules act
+on the attribute.
 """
 
 import contextlib
@@ -21,33 +22,33 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import call_tool
-from ocf.program_output import until_its_end
+from ocf.lib.cluster_tools import call_tool
+from ocf.lib.program_output import read_until_exit
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.state_file import read_state, write_state
-from ocf.system_programs import SYSTEM_PATH
 
 _TOOL = "attrd_updater"
 _KINDS = ("script", "interface", "process", "file")
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
-_TELL_AGAIN_S = 60
-"""A value that stays is told so seldom: the tool costs far more than a look, and somebody may have removed it."""
+_REFRESH_S = 60
+"""The interval for rewriting an unchanged attribute, in case it was deleted. Writing costs far more than a check."""
 _SCRIPT_USER = "keepalived_script"
-_SAID_BYTES = 400
+_OUTPUT_BYTES = 400
 _NAME_BYTES = 15
 _SIOCGIFFLAGS, _UP_AND_RUNNING = 0x8913, 0x41
 _MATCHES = ("", "exact", "partial", "initial")
 
 
 @dataclass(frozen=True, slots=True)
-class _Memory:
+class _CheckState:
     value: int
     against: int
-    """How many looks in a row have said otherwise."""
+    """The number of consecutive checks that have contradicted `value`."""
     told_at: float
-    """By the monotonic clock; below 0: the cluster does not have the value."""
+    """The monotonic time at which the attribute was last written. Negative if the cluster does not have the value."""
 
 
-# Each look says what is wrong; empty where nothing is.
+# Each check returns a description of the problem, or "" on success.
 
 
 def _script(call: Call) -> str:
@@ -56,19 +57,19 @@ def _script(call: Call) -> str:
     except KeyError as error:
         return f"there is no such user or group: {error}"
     except OSError as error:
-        return f"it can't be run: {error.strerror}"
+        return f"cannot run the script: {error.strerror}"
     with process:
         try:
-            said = until_its_end(process, b"", call.number("timeout"), _SAID_BYTES)[0].decode(errors="replace")
+            said = read_until_exit(process, b"", call.number("timeout"), _OUTPUT_BYTES)[0].decode(errors="replace")
         except subprocess.TimeoutExpired:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
-            return f"no end within {call.number('timeout')} s"
+            return f"timed out after {call.number('timeout')} s"
     return f"exit code {process.returncode} {' '.join(said.split())}".strip() if process.returncode else ""
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
-    user = pwd.getpwnam(call.text("user")) if call.text("user") else _usual_user()
+    user = pwd.getpwnam(call.text("user")) if call.text("user") else _default_user()
     group = grp.getgrnam(call.text("group")).gr_gid if call.text("group") else user.pw_gid
     other = user.pw_uid != os.geteuid() or bool(call.text("group"))
     return subprocess.Popen(
@@ -85,7 +86,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
     )
 
 
-def _usual_user() -> pwd.struct_passwd:
+def _default_user() -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(_SCRIPT_USER)
     except KeyError:
@@ -98,14 +99,14 @@ def _interface(call: Call) -> str:
             answer = fcntl.ioctl(asking, _SIOCGIFFLAGS, struct.pack("16s24x", call.text("interface").encode()))
         except OSError:
             return "there is no such interface"
-    return "" if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING == _UP_AND_RUNNING else "it has no link"
+    return "" if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING == _UP_AND_RUNNING else "the link is down"
 
 
 def _process(call: Call) -> str:
     wanted = shlex.split(call.text("process"))
     count = sum(_is_wanted(call, int(name), wanted) for name in os.listdir("/proc") if name.isdecimal())
     most = call.number("quorum_max") if call.text("quorum_max") else count
-    return "" if call.number("quorum") <= count <= most else f"{count} of them run"
+    return "" if call.number("quorum") <= count <= most else f"matching processes: {count}"
 
 
 def _is_wanted(call: Call, pid: int, wanted: list[str]) -> bool:
@@ -138,10 +139,10 @@ def _number_in_file(call: Call) -> int:
     return int(found[1]) if found else 0
 
 
-# ---
+# Agent actions
 
 
-def _look(call: Call, before: _Memory | None) -> _Memory:
+def _run_check(call: Call, before: _CheckState | None) -> _CheckState:
     if call.text("file"):
         value, wrong, needed = _number_in_file(call) * call.number("multiplier"), "", 1
     else:
@@ -151,15 +152,18 @@ def _look(call: Call, before: _Memory | None) -> _Memory:
         return replace(before, against=0)
     if before is not None and before.against + 1 < needed:
         return replace(before, against=before.against + 1)
-    # Without a script's arguments, among which may be a password.
+    # Do not log the script's arguments, which may contain a password.
     what = shlex.split(call.text("script"))[0] if call.text("script") else next(filter(None, map(call.text, _KINDS)))
     sys.stderr.write(f"{call.text('name')} is {value}: {what}{f': {wrong}' if wrong else ''}\n")
-    return _Memory(value, 0, -1)
+    return _CheckState(value, 0, -1)
 
 
-def _tell(call: Call, memory: _Memory) -> Exit:
-    """A cluster that takes no attribute just now is asked again at the next monitor."""
-    if memory.told_at < 0 or time.monotonic() - memory.told_at > _TELL_AGAIN_S:
+def _publish(call: Call, memory: _CheckState) -> Exit:
+    """Publish the health check's result as a node attribute if an update is due, and save the check's state.
+
+    A failed update is retried by the next monitor.
+    """
+    if memory.told_at < 0 or time.monotonic() - memory.told_at > _REFRESH_S:
         if wrong := call_tool(_TOOL, "--name", call.text("name"), f"--update={memory.value}"):
             sys.stderr.write(f"{wrong}\n")
         memory = replace(memory, told_at=-1 if wrong else time.monotonic())
@@ -171,17 +175,17 @@ def _state(call: Call) -> Path:
     return call.state_directory / f"track-{call.instance}.state"
 
 
-def _remembered(text: str) -> _Memory | None:
+def _parse_state(text: str) -> _CheckState | None:
     try:
         value, against, told_at = text.split()
-        return _Memory(int(value), int(against), float(told_at))
+        return _CheckState(int(value), int(against), float(told_at))
     except ValueError:
         return None
 
 
 def _validate(call: Call) -> None:
     if not _ATTRIBUTE.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} can't be the name of an attribute")
+        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not a valid attribute name")
     if sum(bool(call.text(kind).strip()) for kind in _KINDS) != 1:
         fail(Exit.NOT_CONFIGURED, f"exactly one of the parameters {', '.join(_KINDS)} is expected")
     for name in ("script", "process"):
@@ -193,18 +197,20 @@ def _validate(call: Call) -> None:
         if call.number(name) < 1:
             fail(Exit.NOT_CONFIGURED, f"parameter {name}: {call.text(name)!r} is less than 1")
     if call.text("param_match") not in _MATCHES:
-        fail(Exit.NOT_CONFIGURED, f"parameter param_match: {call.text('param_match')!r} is not exact, partial, initial")
+        fail(
+            Exit.NOT_CONFIGURED, f"parameter param_match: {call.text('param_match')!r} is not exact, partial or initial"
+        )
 
 
 def _start(call: Call) -> Exit:
-    return _tell(call, _look(call, _Memory(0, 0, -1) if call.flag("init_fail") else None))
+    return _publish(call, _run_check(call, _CheckState(0, 0, -1) if call.flag("init_fail") else None))
 
 
 def _stop(call: Call) -> Exit:
     _state(call).unlink(missing_ok=True)
     name = call.text("name")
     if _ATTRIBUTE.fullmatch(name) and (wrong := call_tool(_TOOL, "--name", name, "--delete")):
-        sys.stderr.write(f"{wrong}\n")  # it ends with the node's stay in the cluster at the latest
+        sys.stderr.write(f"{wrong}\n")  # the attribute is deleted anyway when the node leaves the cluster
     return Exit.OK
 
 
@@ -212,51 +218,116 @@ def _monitor(call: Call) -> Exit:
     text = read_state(_state(call))
     if text is None:
         return Exit.NOT_RUNNING
-    before = _remembered(text)
+    before = _parse_state(text)
     if not call.is_probe:
-        return _tell(call, _look(call, before))
-    # A node that joins again has lost its attributes, and the decision after this probe must find them.
-    return Exit.OK if before is None else _tell(call, replace(before, told_at=-1))
+        return _publish(call, _run_check(call, before))
+    # A node that rejoins has lost its attributes. The scheduler run after this probe needs them.
+    return Exit.OK if before is None else _publish(call, replace(before, told_at=-1))
 
 
 AGENT = Agent(
     name="track",
     version="1.0",
-    short="A check of the node, as an attribute",
-    long="Looks at each monitor at a script, an interface or a process, and keeps 1 (good) or 0 in an attribute of\n"
-    "the node; or at a file, and keeps its number. A location rule on it keeps resources where all is well:\n"
+    short="Stores the result of a health check in a node attribute",
+    long="Each monitor checks a script, interface or process and sets a node attribute to 1 (healthy) or 0. It can\n"
+    "also copy a number from a file to the attribute. Use a location rule to keep resources on healthy nodes:\n"
     "location with-link web rule -inf: not_defined link or link ne 1\n"
-    "Run it as a clone, so that every node has the attribute. The log says why a value has changed.",
+    "Run this resource as a clone, so that every node has the attribute. Each change is logged with its reason.",
     parameters=(
-        Parameter("name", "Attribute name", "The node attribute, as rules name it.", required=True, unique=True),
+        Parameter("name", "Attribute name", "Name of the node attribute to set.", required=True, unique=True),
         Parameter(
             "script",
             "Program to run",
-            "With its arguments, quoted as for a shell, though none runs it. Good is the exit code 0.",
+            "A command and its arguments. Shell quoting applies, but no shell is run. Exit status 0 means healthy.",
         ),
-        Parameter("timeout", "Time for the script", "Seconds; then it is killed and has failed.", "integer", "10"),
-        Parameter("user", "User of the script", f"Without it {_SCRIPT_USER} where there is one, else root."),
-        Parameter("group", "Group of the script", "Without it that of the user."),
-        Parameter("interface", "Network interface", "Good is that it is up and has its link."),
+        Parameter(
+            "timeout",
+            "Script timeout",
+            "Seconds after which the script is killed and the check fails.",
+            "integer",
+            "10",
+        ),
+        Parameter(
+            "user",
+            "Script user",
+            f"The user to run the script as. Defaults to {_SCRIPT_USER} if that user exists, otherwise root.",
+        ),
+        Parameter("group", "Script group", "The group to run the script as. Defaults to the user's primary group."),
+        Parameter(
+            "interface", "Network interface", "The interface to check. It is healthy if it is up and has a carrier."
+        ),
         Parameter(
             "process",
             "Process",
-            "A name as in /proc/PID/comm; or a command with arguments, as in /proc/PID/cmdline.",
+            "The process to check for: a name as in /proc/PID/comm, or a command line as in /proc/PID/cmdline.",
         ),
-        Parameter("full_command", "Match the command", "A single word is a command, no name.", "boolean", "false"),
+        Parameter(
+            "full_command",
+            "Match the command",
+            "Match the 'process' parameter against the command line (/proc/PID/cmdline) instead of the "
+            "process name.\nIf 'process' includes arguments, the command line is always used.",
+            "boolean",
+            "false",
+        ),
         Parameter(
             "param_match",
             "How arguments match",
-            "exact; partial: more may follow; initial: and the last may be longer.",
+            "How the arguments in the 'process' parameter are compared with those of a running "
+            "process.\n'exact' requires identical arguments. 'partial' allows the process to have "
+            "additional arguments at the end.\n'initial' accepts any command line that begins with the "
+            "configured text, so 'app --po' matches 'app --port'.",
         ),
-        Parameter("quorum", "Fewest processes", "So many have to run.", "integer", "1"),
-        Parameter("quorum_max", "Most processes", "No more than so many may run.", "integer"),
-        Parameter("file", "File with a number", "The attribute is the number that it begins with, else 0."),
-        Parameter("missing", "Number without a file", "What counts while the file is missing.", "integer", "0"),
-        Parameter("multiplier", "Factor", "What the file's number is multiplied by.", "integer", "1"),
-        Parameter("rise", "Looks until good", "So many good looks in a row end a failure.", "integer", "1"),
-        Parameter("fall", "Looks until failed", "So many bad looks in a row are a failure.", "integer", "1"),
-        Parameter("init_fail", "Begin as failed", "Else the first look decides by itself.", "boolean", "false"),
+        Parameter(
+            "quorum",
+            "Minimum process count",
+            "The check fails if the number of matching processes is below this value.",
+            "integer",
+            "1",
+        ),
+        Parameter(
+            "quorum_max",
+            "Maximum process count",
+            "The check fails if the number of matching processes is above this value.",
+            "integer",
+        ),
+        Parameter(
+            "file",
+            "File with a number",
+            "The file to track. The node attribute is set to the number at the start of the file, or to "
+            "0 if the file\ndoes not start with a number.",
+        ),
+        Parameter(
+            "missing",
+            "Value for a missing file",
+            "The number to use in place of the tracked file's content while that file does not exist.",
+            "integer",
+            "0",
+        ),
+        Parameter(
+            "multiplier", "Factor", "The factor by which the number in the tracked file is multiplied.", "integer", "1"
+        ),
+        Parameter(
+            "rise",
+            "Success threshold",
+            "Number of consecutive successful checks that set the node attribute to 1.",
+            "integer",
+            "1",
+        ),
+        Parameter(
+            "fall",
+            "Failure threshold",
+            "Number of consecutive failed checks that set the node attribute to 0.",
+            "integer",
+            "1",
+        ),
+        Parameter(
+            "init_fail",
+            "Start in the failed state",
+            "Treat the check as failed (node attribute 0) when the resource starts. By default, the "
+            "result of the first\ncheck determines the attribute's initial value.",
+            "boolean",
+            "false",
+        ),
     ),
     actions=(
         Action("start", 30),

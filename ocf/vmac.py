@@ -1,4 +1,4 @@
-"""vmac: an interface whose hardware address moves with a service, as that of a virtual router does (RFC 5798, 7.3)."""
+"""Resource agent for a virtual MAC address that fails over with a service, as in VRRP (RFC 5798, 7.3)."""
 
 import contextlib
 import ipaddress
@@ -6,20 +6,21 @@ import re
 import sys
 from pathlib import Path
 
-from ocf import agent, iproute
+from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.netlink import Kernel, KernelInterface
+from ocf.lib import iproute
+from ocf.lib.netlink import Kernel, KernelInterface
+from ocf.lib.virtual_mac_probe import MacProbeResult, Neighbour, probe_mac
 from ocf.state_file import read_state, write_state
-from ocf.witnesses import Neighbour, Passage, passage
 
 _MAC = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", re.IGNORECASE)
 _NAME = re.compile(r"[^\s/:]{1,15}")
 _NEIGHBOURS_MAX = 16
-_PATIENCE_S = 5.0
-_OWN = {"arp_ignore": "1", "accept_local": "1", "rp_filter": "2"}
-"""Answers leave by the route of the interface below, so that a strict filter would drop the requests."""
-_BELOW = {"arp_ignore": "1", "arp_announce": "2"}
-"""Else it answers and asks for the moving addresses with its own hardware address."""
+_PROBE_TIMEOUT_S = 5.0
+_MACVLAN_SETTINGS = {"arp_ignore": "1", "accept_local": "1", "rp_filter": "2"}
+"""Sysctls for the macvlan interface. Replies use the parent's route, so strict rp_filter would drop requests."""
+_PARENT_SETTINGS = {"arp_ignore": "1", "arp_announce": "2"}
+"""Sysctls that stop the parent interface from using its own MAC address in ARP packets for the virtual IPs."""
 
 
 def _mac(call: Call) -> str:
@@ -28,9 +29,14 @@ def _mac(call: Call) -> str:
 
 def _validate(call: Call) -> None:
     if not _MAC.fullmatch(call.text("mac")):
-        fail(Exit.NOT_CONFIGURED, f"parameter mac: {call.text('mac')!r} is not like 00:00:5e:00:01:33")
+        fail(
+            Exit.NOT_CONFIGURED,
+            f"parameter mac: {call.text('mac')!r} is not a unicast MAC address such as 00:00:5e:00:01:33",
+        )
     if not _NAME.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is no interface's name of 1 to 15 letters")
+        fail(
+            Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not an interface name of 1 to 15 characters"
+        )
     _named_witnesses(call)
 
 
@@ -42,7 +48,7 @@ def _named_witnesses(call: Call) -> list[Neighbour]:
 
 
 def _known_neighbours(nic: str) -> list[Neighbour]:
-    """Routers first, then those that the kernel has heard of."""
+    """Return the gateways on an interface, followed by the hosts in its neighbour cache."""
     routes = "".join(iproute.ip(family, "route", "show", "dev", nic).stdout for family in ("-4", "-6"))
     heard = [line for line in iproute.ip("neighbour", "show", "dev", nic).stdout.splitlines() if " lladdr " in line]
     found = [*re.findall(r"via (?:inet6? )?(\S+)", routes), *(line.split()[0] for line in heard)]
@@ -55,7 +61,11 @@ def _interface(name: str) -> KernelInterface | None:
 
 
 def _ours(call: Call) -> KernelInterface | None:
-    """Return the interface if a start created it. A start changes its settings before bringing it up."""
+    """Return the configured macvlan interface if this agent created it, otherwise None.
+
+    The agent sets `arp_ignore` and `accept_local` before it brings its interface up. An interface that is up with
+    neither sysctl set was therefore created by another program.
+    """
     found = _interface(call.text("name"))
     if found is None or found.kind != "macvlan" or found.mac.hex(":") != _mac(call):
         return None
@@ -67,8 +77,11 @@ def _setting(interface: str, name: str) -> Path:
     return Path("/proc/sys/net/ipv4/conf", interface, name)
 
 
-def _changed_below(call: Call) -> Path:
-    """Has the settings that were 0 before. Resources on one interface share it; the last one takes them back."""
+def _parent_settings_file(call: Call) -> Path:
+    """Return the state file that lists the sysctls that the agent has enabled on the macvlan's parent interface.
+
+    All resources on that interface share the file. The last of them to stop resets the sysctls to 0.
+    """
     return call.state_directory / f"vmac-{call.text('nic')}.settings"
 
 
@@ -79,49 +92,52 @@ def _start(call: Call) -> Exit:
         fail(Exit.GENERIC, f"there is no interface {nic} on this node")
     if _ours(call) is None:
         iproute.change("link", "add", "link", nic, "name", name, "address", _mac(call), "type", "macvlan")
-    iproute.ip("link", "set", "dev", name, "addrgenmode", "none")  # a kernel may be without IPv6
-    for setting, value in _OWN.items():
+    iproute.ip("link", "set", "dev", name, "addrgenmode", "none")  # fails harmlessly if IPv6 is disabled
+    for setting, value in _MACVLAN_SETTINGS.items():
         _setting(name, setting).write_text(value, encoding="ascii")
-    _set_below(call)
+    _configure_parent(call)
     iproute.change("link", "set", "dev", name, "up")
     if call.flag("check"):
         _check(call, below)
     return Exit.OK
 
 
-def _set_below(call: Call) -> None:
+def _configure_parent(call: Call) -> None:
     nic = call.text("nic")
-    unset = [name for name in _BELOW if _setting(nic, name).read_text(encoding="ascii").strip() == "0"]
+    unset = [name for name in _PARENT_SETTINGS if _setting(nic, name).read_text(encoding="ascii").strip() == "0"]
     if unset:
-        write_state(_changed_below(call), " ".join([*(read_state(_changed_below(call)) or "").split(), *unset]))
+        write_state(
+            _parent_settings_file(call), " ".join([*(read_state(_parent_settings_file(call)) or "").split(), *unset])
+        )
     for name in unset:
-        _setting(nic, name).write_text(_BELOW[name], encoding="ascii")
+        _setting(nic, name).write_text(_PARENT_SETTINGS[name], encoding="ascii")
 
 
 def _check(call: Call, below: KernelInterface) -> None:
     made = _ours(call)
     assert made is not None
     neighbours = _named_witnesses(call) or _known_neighbours(below.name)
-    found = passage(made, below, neighbours, min(_PATIENCE_S, call.limit_s / 2))
-    if found is Passage.SWALLOWED:
+    found = probe_mac(made, below, neighbours, min(_PROBE_TIMEOUT_S, call.limit_s / 2))
+    if found is MacProbeResult.SWALLOWED:
         fail(
             Exit.GENERIC,
-            f"a switch swallows {_mac(call)}: neighbours answer {below.name}, but not that address. "
-            "Allow it there (port security, forged transmits), or do without use_vmac",
+            f"a switch drops frames from {_mac(call)}: neighbours reply only to the MAC address of "
+            f"{below.name}. Allow the virtual MAC address in the switch's 'port security' or 'forged "
+            "transmits' setting, or disable use_vmac",
         )
-    if found is Passage.UNKNOWN:
-        sys.stderr.write(f"no neighbour answers on {below.name}: whether {_mac(call)} gets through is not known\n")
+    if found is MacProbeResult.UNKNOWN:
+        sys.stderr.write(f"cannot verify that the network accepts {_mac(call)}: no neighbour replies on {below.name}\n")
 
 
 def _stop(call: Call) -> Exit:
     if _ours(call) is not None:
         iproute.change("link", "delete", "dev", call.text("name"), "type", "macvlan")
-    changed = read_state(_changed_below(call)) if _NAME.fullmatch(call.text("nic")) else None
+    changed = read_state(_parent_settings_file(call)) if _NAME.fullmatch(call.text("nic")) else None
     if changed is not None and f"@{call.text('nic')}:" not in iproute.ip("link", "show", "type", "macvlan").stdout:
         for name in changed.split():
             with contextlib.suppress(OSError):
                 _setting(call.text("nic"), name).write_text("0", encoding="ascii")
-        _changed_below(call).unlink(missing_ok=True)
+        _parent_settings_file(call).unlink(missing_ok=True)
     return Exit.OK
 
 
@@ -132,29 +148,40 @@ def _monitor(call: Call) -> Exit:
     if not found.up:
         fail(Exit.GENERIC, f"{found.name} is down")
     if not call.is_probe:
-        _set_below(call)  # the stop of another one may have overtaken this one's start
+        _configure_parent(call)  # another resource's stop may have reset the settings during this one's start
     return Exit.OK
 
 
 AGENT = Agent(
     name="vmac",
     version="1.0",
-    short="A hardware address that moves with a service",
-    long="Makes a macvlan interface with a hardware address of its own. Addresses that stand behind it in a group,\n"
-    "with its name as their nic, keep their hardware address when they move: for neighbours that heed no\n"
-    "gratuitous ARP. A start asks neighbours from that address, and fails where a switch swallows it. While it\n"
-    "runs, the interface below answers ARP only for its own addresses. It needs the program ip.",
+    short="Virtual MAC address",
+    long="Creates a macvlan interface with a fixed MAC address, for networks where hosts ignore gratuitous ARP.\n"
+    "Virtual IPs on this interface keep their MAC address after a failover. List them after this resource in a\n"
+    "group, with nic set to the interface's name. The start probes neighbouring hosts from the MAC address and\n"
+    "fails if a switch drops the frames. While the resource runs, the parent interface answers ARP only for its\n"
+    "own addresses. The agent requires the ip command.",
     parameters=(
-        Parameter("nic", "Interface below", "The interface that reaches the network.", required=True),
-        Parameter("name", "Name", "Of the interface that is made.", required=True, unique=True),
+        Parameter("nic", "Parent interface", "The interface on which to create the macvlan interface.", required=True),
+        Parameter("name", "Name", "Name of the macvlan interface to create.", required=True, unique=True),
         Parameter(
-            "mac", "Hardware address", "VRRP's are 00:00:5e:00:01:ID, for IPv6 00:00:5e:00:02:ID.", required=True
+            "mac",
+            "MAC address",
+            "The virtual MAC address. VRRP uses 00:00:5e:00:01:ID for IPv4 and 00:00:5e:00:02:ID for IPv6.",
+            required=True,
         ),
-        Parameter("check", "Ask neighbours", "Whether a start tries the address on the network.", "boolean", "true"),
+        Parameter(
+            "check",
+            "Test the MAC address",
+            "Whether a start checks that the network accepts the MAC address.",
+            "boolean",
+            "true",
+        ),
         Parameter(
             "witnesses",
-            "Neighbours to ask",
-            "Addresses on the link, best behind the switch. Without it: routers, and those that the node has heard of.",
+            "Hosts to probe",
+            "Space-separated IP addresses on the same link, preferably beyond the switch, for testing the MAC\n"
+            "address. Defaults to the gateways and the hosts in the neighbour cache.",
         ),
     ),
     actions=(

@@ -1,6 +1,6 @@
-"""The worker process: frames of `pengine.wire` on standard input, answers on standard output, until the end of input.
+"""The scheduler's worker process, which reads `pengine.wire` requests from stdin and writes replies to stdout.
 
-It holds nothing that matters: whoever started it may kill it at any moment and start another.
+It has no persistent state, so its parent may kill and restart it at any time.
 """
 
 from __future__ import annotations
@@ -10,19 +10,19 @@ import os
 import sys
 
 from ipc import exit_codes
-from ipc.frames import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
-from ipc.output import follow_rotation, reopen_output
+from ipc.log.rotation import follow_rotation, reopen_output
+from ipc.transport.framing import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.version import VERSION
-from pengine.collector import paused_collector
-from pengine.local_zone import local_zone
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import local_zone
 from pengine.wire import WireError
 from pengine.worker import Worker
 
 
 def main() -> int:
-    """Serve until the other side closes; return the exit status."""
+    """Serve requests until standard input is closed, and return the exit status."""
     if sys.argv[1:] == ["--version"]:
-        sys.stdout.write(f"Pacekeeper {VERSION}\npolicy engine: plain Python\n")
+        sys.stdout.write(f"Pacekeeper {VERSION}\nscheduler: plain Python\n")
         return exit_codes.OK
     follow_rotation(lambda: reopen_output(worker=True))
     gc.freeze()
@@ -31,7 +31,7 @@ def main() -> int:
     while data := os.read(sys.stdin.fileno(), READ_BYTES):
         try:
             for payload in frames.feed(data):
-                with paused_collector():
+                with paused_gc():
                     answer = worker.handle(payload)
                     if answer is not None:
                         _write(encode_frame(answer))

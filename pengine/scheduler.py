@@ -1,11 +1,11 @@
-"""The stages of a run, in order: from what the document says to a transition graph.
+"""Run the scheduler's stages in order, from the parsed CIB to a transition graph.
 
-The rules (docs/design/deciding.md):
+The design rules are explained in docs/design/scheduler.md:
 
-- A decision follows from the document and the time alone. No run changes the state that was read.
-- Scores and graph are Pacemaker's, except where those endanger data or interrupt a service needlessly.
-- Every change of a score goes through the ledger, so that each decision can be explained.
-- A stage writes its own values of a resource, and reads those of the stages before it.
+- The result depends only on the CIB and the time. A run never modifies its input.
+- Scores and graphs match Pacemaker's, unless those would endanger data or needlessly interrupt a service.
+- Every score change is recorded in the ledger, so that each placement can be explained.
+- Each stage writes only its own fields of a resource, and reads those of earlier stages.
 """
 
 from __future__ import annotations
@@ -15,33 +15,26 @@ import sys
 import msgspec
 
 from cib.values.scalars import format_score
+from pengine.constants import BUNDLE, PRIMITIVE, ROLE_NAMES
+from pengine.document.cluster_state import ClusterState
 from pengine.document.constraints import ColocationDefinition, LocationDefinition, OrderDefinition, TicketDefinition
-from pengine.document.state import ClusterState
-from pengine.explain.doubled import doubled_plans
-from pengine.explain.unmet import unmet_reasons
+from pengine.explain.multiple_active import multiple_active_notices
+from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
+from pengine.incremental.resources_in_desired_state import mark_settled, may_skip_settled
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
-from pengine.placement.surplus_instances import choose_surplus_instances
+from pengine.placement.surplus_clone_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
-from pengine.resting.resources import find_resting, may_rest
-from pengine.run.constraint_targets import index_history_names
-from pengine.run.ledger import Ledger
-from pengine.run.nodes import apply_node_health
-from pengine.run.score_rows import PROMOTION, lines_of
-from pengine.run.working import (
-    Cluster,
-    Resource,
-)
 from pengine.status.cluster import read_cluster
-from pengine.transition.config_check import check_configuration_changes, schedule_removed_cleanups
+from pengine.transition.configuration_changes import check_configuration_changes, schedule_removed_cleanups
 from pengine.transition.fencing import schedule_fencing_and_shutdowns
 from pengine.transition.graph_builder import build_graph
-from pengine.transition.internal_orderings import (
+from pengine.transition.implicit_orderings import (
     add_anticolocation_orderings,
     add_internal_orderings,
-    add_load_points,
+    add_load_stopped_actions,
     insert_internal_orderings,
 )
 from pengine.transition.order_constraints import unpack_order
@@ -49,20 +42,20 @@ from pengine.transition.ordering import apply_orderings
 from pengine.transition.probes import schedule_probes
 from pengine.transition.promotions_after_probes import order_promotions_after_probes
 from pengine.transition.remote_orderings import order_remote_actions
-from pengine.transition.removed_orderings import block_replacements, order_after_removed
+from pengine.transition.removed_resource_orderings import block_replacements, order_after_removed
 from pengine.transition.resource_actions import create_actions
-from pengine.vocabulary import (
-    BUNDLE,
-    PRIMITIVE,
-    ROLE_NAMES,
-)
+from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.constraint_targets import index_history_names
+from pengine.working_set.nodes import apply_node_health
+from pengine.working_set.score_change_log import Ledger
+from pengine.working_set.score_snapshots import PROMOTION, lines_of
 
 _RECURSION_MAX = 200_000
-"""Orderings and colocations spread along chains of resources, each step of which is a call."""
+"""The recursion limit. Orderings and colocations propagate recursively along chains of resources."""
 
 
 class Placement(msgspec.Struct):
-    """Where a primitive is and where it shall be."""
+    """The current and the assigned node and role of a primitive."""
 
     resource: str
     current: tuple[str, ...]
@@ -72,12 +65,11 @@ class Placement(msgspec.Struct):
 
 
 class Outcome(msgspec.Struct):
-    """What a run decided.
+    """The result of a scheduler run.
 
-    `placements` by resource id; `scores` as people ask to see them (one line each); `graph` what must be done;
-    `notes` what people should be told, `plans` only until the graph is carried out; `ledger` why; `cluster` the working
-    data, for those who render a status. Placements and scores are put together when somebody asks for them, which the
-    controller never does.
+    `notes` are warnings for the administrator. `plans` are notices that apply only until `graph` has been executed.
+    `ledger` records the reason for each score. `cluster` is the working data, for rendering a status. `placements` and
+    `scores` are computed on demand, because the controller does not need them.
     """
 
     graph: Graph
@@ -88,12 +80,12 @@ class Outcome(msgspec.Struct):
 
     @property
     def scores(self) -> list[str]:
-        """The assignment scores."""
+        """The assignment scores, as one line of text each."""
         return score_lines(self.cluster)
 
     @property
     def placements(self) -> dict[str, Placement]:
-        """Where each primitive is and shall be."""
+        """The current and assigned placement of each primitive, by resource id."""
         found: dict[str, Placement] = {}
         for resource in self.cluster.resources:
             _add_placements(resource, found)
@@ -101,27 +93,28 @@ class Outcome(msgspec.Struct):
 
 
 def schedule(state: ClusterState, now: int, *, sanitized: bool = False, complete: bool = False) -> Outcome:
-    """Decide what runs where and what must be done.
+    """Compute the placement of all resources and the transition graph, without modifying `state`.
 
-    `now` is in seconds since the epoch. With `sanitized` differences in secret parameters alone do not count
-    (for documents that were published with secrets masked); for `complete` see `decide`. The state is not changed.
+    `now` is in seconds since the epoch. Set `sanitized` for a CIB whose secrets were masked, so that changes to secret
+    parameters are ignored. Set `complete` to also create optional actions for resources that are already in their
+    desired state.
     """
     return finish(read_cluster(state, now, sanitized=sanitized), complete=complete)
 
 
 def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
-    """Decide about a cluster that was read; see `schedule`."""
+    """Run the scheduler on a cluster model that `read_cluster` has built, and return the outcome. See `schedule`."""
     decide(cluster, complete=complete)
     graph = build_graph(cluster)
-    unmet, doubled = unmet_reasons(cluster), doubled_plans(cluster)
+    unmet, doubled = unrunnable_notices(cluster), multiple_active_notices(cluster)
     cluster.topics |= unmet | doubled
     return Outcome(graph, [*cluster.notes, *unmet], [*cluster.plans, *doubled], cluster.ledger, cluster)
 
 
 def decide(cluster: Cluster, *, complete: bool = False) -> None:
-    """Choose nodes and roles, create the actions that follow, and settle their order.
+    """Assign nodes and roles, create the necessary actions, and order them.
 
-    With `complete` also what is at rest gets its actions, all of them optional, for those who want to see them.
+    With `complete`, optional actions are also created for resources that are already in the desired state.
     """
     sys.setrecursionlimit(max(sys.getrecursionlimit(), _RECURSION_MAX))
     index_history_names(cluster)
@@ -130,11 +123,11 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     apply_node_criteria(cluster)
     choose_surplus_instances(cluster)
     add_internal_colocations(cluster)
-    # Most orderings are those that resources have by their nature; where some may rest, they are made for the others.
-    later = not complete and may_rest(cluster)
+    # Most orderings are implicit ones. If resources can be skipped as settled, create these later for the rest only.
+    later = not complete and may_skip_settled(cluster)
     requests = len(cluster.ordering_requests)
     if later:
-        add_load_points(cluster)
+        add_load_stopped_actions(cluster)
     else:
         add_internal_orderings(cluster)
     add_anticolocation_orderings(cluster)
@@ -146,10 +139,10 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     schedule_probes(cluster)
     schedule_removed_cleanups(cluster)
     if later:
-        find_resting(cluster)
+        mark_settled(cluster)
         insert_internal_orderings(cluster, requests)
     for resource in cluster.resources:
-        if not resource.work.resting:
+        if not resource.work.settled:
             create_actions(cluster, resource)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)
@@ -163,8 +156,9 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
 def _note_missing_fencing(cluster: Cluster) -> None:
     if cluster.options.fencing_enabled and not cluster.fence_device_exists and cluster.resources:
         cluster.note(
-            "no resource is started or stopped: fencing is enabled (fencing-enabled, stonith-enabled) but no "
-            "fence device is configured; define one, or disable fencing knowing that shared data are then at risk"
+            "no resource can be started or stopped: fencing is enabled (fencing-enabled, "
+            "stonith-enabled) but no fence device is configured. Configure a device, or disable fencing "
+            "at the risk of corrupting shared data"
         )
 
 
@@ -181,12 +175,12 @@ def _unpack_constraints(cluster: Cluster) -> None:
 
 
 def score_lines(cluster: Cluster) -> list[str]:
-    """Return the assignment scores in the order in which they came about, as text."""
+    """Return the assignment scores as lines of text, in the order in which they were computed."""
     return [score_text(*line) for line in lines_of(cluster.score_rows, cluster.nodes)]
 
 
 def score_text(function: str, resource: str, node: str | None, score: int) -> str:
-    """Return a score as people ask to see it; `function` is `promotion` for one that decides about a role."""
+    """Format an allocation or promotion score as `crm_simulate --show-scores` prints it."""
     if function == PROMOTION:
         where = f"on {node}" if node is not None else "(inactive)"
         return f"{resource} promotion score {where}: {format_score(score)}"

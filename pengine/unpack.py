@@ -1,7 +1,7 @@
-"""Reads a document into a `ClusterState`, and again only what a patch touched.
+"""Parse a CIB into a `ClusterState`, and update the state incrementally from patches.
 
-With the room `document` the only part of the policy engine that sees XML. Differences between schema versions end
-here: old elements become what replaced them, so that the later stages know one form of each thing.
+Only this module and `pengine.document` read the scheduler's XML input. Elements of old schema versions are converted
+here, so later stages handle only the current form.
 """
 
 from __future__ import annotations
@@ -13,127 +13,132 @@ from typing import TYPE_CHECKING
 from cib.document import Document
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
-from cib.tree.schema_versions import is_former
+from cib.tree.schema_versions import is_legacy_schema
 from cib.tree.xml import Element as ChangeableElement
-from cib.values.element import Element
 from cib.values.version import CibVersion, ConfigurationVersion
-from ipc.on_demand import on_demand
+from cib.values.xml_element_interface import Element
+from ipc.lazy_import import on_demand
+from pengine.document.cluster_state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.constraints import ConstraintReader, Constraints, ping_bans
+from pengine.document.id_references import References
 from pengine.document.nodes import NodeReader
-from pengine.document.references import References
+from pengine.document.nvset_parser import SetReader, attributes_of
+from pengine.document.parse_cache import ElementChanges, cached_reader
 from pengine.document.resources import ResourceReader, ResourceSection
-from pengine.document.reuse import ElementChanges, reader
-from pengine.document.sets import SetReader, attributes_of
-from pengine.document.state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.status import StatusSectionReader
 
 if TYPE_CHECKING:
-    from cib.upgrade import present_form
+    from cib.upgrade import in_memory_upgrade
 else:
-    present_form = on_demand("cib.upgrade.present_form")
+    in_memory_upgrade = on_demand("cib.upgrade.in_memory_upgrade")
 
 Tags = dict[str, tuple[str, ...]]
 
 
 def unpack(document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> ClusterState:
-    """Return the typed state of a document, which the state owns from now on.
+    """Parse a CIB document into a `ClusterState`. The caller must not modify the document afterwards.
 
-    Dates in rules that have no offset are in `zone`; for `as_run` see `ClusterState`.
+    Dates without a UTC offset are interpreted in `zone`. If `as_run` is true, the state is scheduled as in a live
+    Pacekeeper cluster, instead of reproducing Pacemaker's results.
     """
     return LiveDocument(document, zone, as_run=as_run).state()
 
 
 def unpack_element(root: Element, zone: tzinfo = UTC, *, as_run: bool = False) -> ClusterState:
-    """Return the typed state of a `cib` element in its present form (for work on files, where no patch will follow)."""
+    """Parse a `cib` element that already has the current schema. The resulting state cannot be patched."""
     return DocumentReader(root, zone, None, as_run=as_run).state()
 
 
 class LiveDocument(Source):
-    """A document that changes by patches, and the state of it; only what a patch touched is read again.
+    """Keeps a CIB document and its parsed state up to date as patches arrive. Only changed elements are parsed again.
 
-    Patches belong to the document as it is stored. Where its configuration is used in another form, a copy is read,
-    which is made anew, with everything that follows from it, when the configuration changes.
+    If the document uses an old schema, patches are applied to the original, but an upgraded copy of the configuration
+    is parsed. Each configuration change then requires a new copy and a full parse.
     """
 
     def __init__(self, document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
-        """The document belongs to this object from now on. Raises `SchemaError` where it can't be used."""
+        """Start tracking a CIB document, which the caller must not modify afterwards.
+
+        Raise `SchemaError` if it is unusable.
+        """
         self._document = document
         self._zone = zone
         self._as_run = as_run
         self._patched = False
         self._digest = ""
         self._digest_of: ConfigurationVersion | None = None
-        self._begin(*_present_form(document.root))
+        self._reset_reader(*_in_current_schema(document.root))
 
-    def _begin(self, configured: Element, told: tuple[str, ...]) -> None:
-        """Read the document as it is now, of which nothing has been read."""
+    def _reset_reader(self, configured: Element, told: tuple[str, ...]) -> None:
+        """Replace the CIB parser with a new one, discarding all cached results."""
         root = self._document.root
         self.changes = ElementChanges()
         self._claim = root.get("validate-with", "")
         self._seen_at = 0
-        """Up to which change the configuration has the form that is read."""
+        """The change counter at which the need for a schema conversion was last checked."""
         self._is_copy = configured is not root
         self._reader = DocumentReader(root, self._zone, self.changes, configured, as_run=self._as_run)
-        self._told = told
+        self._conversion_warnings = told
 
     @property
     def document(self) -> Document:
-        """As it is stored; for reading."""
+        """The document as stored, without schema conversion. Callers must not modify it."""
         return self._document
 
-    def take(self, patch: Patch) -> None:
-        """Apply a patch; raises `PatchError` or `OldDataError`, and then changes nothing.
+    def update(self, patch: Patch) -> None:
+        """Apply a patch to the CIB. On failure, raise `PatchError` or `OldDataError` and leave the document unchanged.
 
-        The digest that a patch may carry is not looked at: it covers the whole document, status included, and to walk
-        through that costs more than all the rest. Who needs to be sure compares `configuration_digest`.
+        The patch's digest is not verified, because hashing the whole CIB, including the status, would be too slow. To
+        detect divergence, compare `configuration_digest` with the sender's value.
         """
         document = self._document
         mark = document.mark()
         apply_patch(document, patch, with_digest=False)
-        self.changes.note(document.root, document.entries_since(mark))
-        document.forget_journal()
+        self.changes.record(document.root, document.entries_since(mark))
+        document.clear_journal()
 
     def state(self) -> ClusterState:
-        """Return the state of the document as it is now. What did not change is the same object as in the last one.
+        """Return the current state, in which unchanged values are the same objects as in the previous state.
 
-        Raises `SchemaError` where its configuration can't be used any more.
+        Raise `SchemaError` if the configuration has become unusable.
         """
-        self._look_at_form()
-        return self._reader.state(self, self._told)
+        self._refresh_conversion()
+        return self._reader.state(self, self._conversion_warnings)
 
-    def _look_at_form(self) -> None:
-        """Begin anew where the configuration, or the copy of it, is not what is to be read any more."""
+    def _refresh_conversion(self) -> None:
+        """If the configuration has changed, convert it to the current schema again, and discard any outdated parse
+        results.
+        """
         root = self._document.root
         claim = root.get("validate-with", "")
         if claim == self._claim and not self._configuration_changed_since(self._seen_at):
             return
-        configured, told = _present_form(root)
+        configured, told = _in_current_schema(root)
         if self._is_copy or configured is not root:
             self._patched = self.configuration_changed
             last = self._reader.last
             self.changes.close()
-            self._begin(configured, told)
+            self._reset_reader(configured, told)
             self._reader.last = last
         self._claim, self._seen_at = claim, self.changes.now
 
     def apply(self, *patches: Patch) -> ClusterState:
-        """See `ClusterState.apply`."""
+        """Apply patches and return the new state. See `ClusterState.apply`."""
         for patch in patches:
-            self.take(patch)
+            self.update(patch)
         return self.state()
 
     def close(self) -> None:
-        """Let go of the document and its state, which is used no more.
+        """Release the document and its state by breaking the reference cycles between them.
 
-        They refer to each other, so that they would stay until the cyclic collector looks at what is old; in a worker
-        that loads a large document anew both would be in memory for long.
+        Otherwise they would stay in memory until a full garbage collection, alongside the next large CIB that the
+        worker loads.
         """
         self._reader.last = None
         self.changes.close()
 
     @property
     def version(self) -> CibVersion:
-        """The document's version."""
         return self._document.version
 
     @property
@@ -148,29 +153,29 @@ class LiveDocument(Source):
         )
 
     def configuration_digest(self) -> str:
-        """Return `Document.configuration_digest`; computed once for a version of the configuration."""
+        """Return the digest of the configuration section, cached per configuration version."""
         version = self._document.version.configuration
         if version != self._digest_of:
             self._digest, self._digest_of = self._document.configuration_digest(), version
         return self._digest
 
 
-def _present_form(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
-    """Return where the configuration is to be read from, and what was lost for it, in sentences."""
-    if not is_former(root.get("validate-with", "")):
+def _in_current_schema(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
+    """Return the CIB converted to the current schema if necessary, and warnings about dropped settings."""
+    if not is_legacy_schema(root.get("validate-with", "")):
         return root, ()
-    form = present_form.present_form(root)
+    form = in_memory_upgrade.upgrade_in_memory(root)
     told = [report.at(0).sentence() for report in form.changes]
     if told:
-        told.append("'crm configure upgrade' stores the configuration without what has no effect any more")
+        told.append("run 'crm configure upgrade' to remove the obsolete settings from the stored configuration")
     return form.root, tuple(told)
 
 
 class DocumentReader:
-    """Puts the state of a document together from its parts.
+    """Builds a `ClusterState` from the sections of a CIB.
 
-    Each part is a function of one element and what it looks at (see `pengine.document.reuse`); with `changes` the parts
-    are kept and those that still hold are used again.
+    If the reader is given a change tracker (`changes`), it caches parsed elements until they change. See
+    `pengine.document.parse_cache`.
     """
 
     def __init__(
@@ -182,22 +187,26 @@ class DocumentReader:
         *,
         as_run: bool = False,
     ) -> None:
-        """`configured`: where the configuration is read from, if not from `root`; that must not change then."""
+        """Create a parser for the `cib` element `root`.
+
+        `configured` is an optional copy of the CIB, converted to the current schema, from which the configuration is
+        read instead. That copy must not be modified afterwards.
+        """
         self._as_run = as_run
         self._root = root
         self._configured = root if configured is None else configured
         self._zone = zone
         sets = SetReader(References(self._sections(), changes), zone)
         self._sets = sets
-        self._options: Callable[[Element], NameValueBlock] = reader(changes, self._read_options)
-        self._defaults: Callable[[Element], NameValueBlock] = reader(changes, self._read_defaults)
-        self._tags: Callable[[Element], Tags] = reader(changes, _read_tags)
+        self._options: Callable[[Element], NameValueBlock] = cached_reader(changes, self._read_options)
+        self._defaults: Callable[[Element], NameValueBlock] = cached_reader(changes, self._read_defaults)
+        self._tags: Callable[[Element], Tags] = cached_reader(changes, _read_tags)
         self._nodes = NodeReader(changes, sets)
         self._resources = ResourceReader(changes, sets, as_run)
         self._constraints = ConstraintReader(changes, sets)
         self._status = StatusSectionReader(changes, sets)
         self.last: ClusterState | None = None
-        """The state that was returned last, of which the next one takes what is equal."""
+        """The previously returned state, whose unchanged sections the next state reuses."""
 
     def _sections(self) -> Iterable[Element]:
         if self._configured is self._root:
@@ -206,7 +215,7 @@ class DocumentReader:
         return [part for part in parts if part is not None]
 
     def state(self, source: LiveDocument | None = None, told: tuple[str, ...] = ()) -> ClusterState:
-        """Return the state of the document as it is now. `told`: see `ClusterState`."""
+        """Return the document's current state. `told` holds the warnings from the schema conversion."""
         configuration = self._configured.find("configuration")
         status = self._root.find("status")
         nodes = self._nodes.nodes(_section(configuration, "nodes"))
@@ -231,7 +240,7 @@ class DocumentReader:
             as_run=self._as_run,
         )
         if source is not None:
-            _keep_what_is_equal(state, self.last)
+            _reuse_unchanged_sections(state, self.last)
             self.last = state
         return state
 
@@ -245,8 +254,8 @@ class DocumentReader:
         return {**resources.derived, **(self._tags(section) if section is not None else {})}
 
 
-def _keep_what_is_equal(state: ClusterState, last: ClusterState | None) -> None:
-    """Let what is put together from parts that are the same be the same as well."""
+def _reuse_unchanged_sections(state: ClusterState, last: ClusterState | None) -> None:
+    """Reuse the previous state's objects for unchanged sections, so that they can be compared by identity."""
     if last is None:
         return
     if state.attributes == last.attributes:

@@ -1,7 +1,6 @@
-"""The worker's side of the conversation: keeps one document, decides when asked.
+"""The scheduler worker, which keeps a copy of the CIB and runs the scheduler on request.
 
-Pure but for what it keeps: bytes of a request in, bytes of the answer (or nothing) out. The process around it is
-`pengine.__main__`.
+It performs no I/O: it receives encoded requests and returns encoded replies. `pengine.__main__` runs it as a process.
 """
 
 from __future__ import annotations
@@ -18,37 +17,45 @@ from cib.errors import CibError
 from cib.patches.patch import Patch
 from cib.values.version import CibVersion
 from pengine import wire
-from pengine.beside import beside
-from pengine.causes.occurrence import Cause
-from pengine.causes.results import ResultReader
-from pengine.causes.timeline import Timeline
-from pengine.causes.tracing import Tracer
-from pengine.explain.services import services
+from pengine.causes.incident_events import Cause
+from pengine.causes.operation_results import ResultReader
+from pengine.causes.root_cause_tracing import Tracer
+from pengine.causes.scheduler_input_history import Timeline
+from pengine.explain.service_availability import services
+from pengine.in_flight_action_filter import without_in_flight_conflicts
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
-from pengine.successive import SuccessiveDecisions
-from pengine.transition.announcements import with_announcements, with_early_looks, with_migration_sources
+from pengine.transition.migration_announcements import (
+    with_announcements,
+    with_migration_sources,
+    with_possible_arrivals,
+)
 from pengine.unpack import LiveDocument
 
 UNSEEN_MAX = 20_000
-"""Patches that are kept until somebody looks."""
+"""The maximum number of patches that are kept for the next `Look` request."""
 
 
 class Worker:
-    """Answers requests in order.
+    """The scheduler worker, which keeps a copy of the CIB and handles the controller's requests in order.
 
-    Invariant: either there is a document, which contains all patches that came after it, or there is the reason why
-    there is none. Patches are applied as they come, while nobody waits; what they touched is read again when something
-    is to be decided, once for all of them.
+    Invariant: the worker either has a CIB with all received patches applied, or has recorded the error that made the
+    CIB unusable. Patches are applied to the XML on arrival, but the changed elements are parsed only when the cluster
+    state is needed.
     """
 
     def __init__(self, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
-        """`as_run`: leave alone what Pacekeeper has no runner for, as its clusters have to."""
+        """Create a scheduler worker that has no CIB yet.
+
+        `as_run` schedules as a live Pacekeeper cluster does, instead of reproducing Pacemaker's results (see
+        `ClusterState.as_run`).
+        """
         self._zone = zone
         self._as_run = as_run
         self._document: LiveDocument | None = None
-        self._decisions = SuccessiveDecisions()
-        self._broken = "no document has been loaded"
+        self._decisions = IncrementalScheduler()
+        self._broken = "no CIB has been loaded"
         self._unseen: deque[wire.ApplyPatch] = deque(maxlen=UNSEEN_MAX)
         self._results = ResultReader()
         self._timeline = Timeline()
@@ -57,7 +64,10 @@ class Worker:
         self._tracing: tuple[wire.Trace, Generator[None, None, list[Cause | None]]] | None = None
 
     def handle(self, payload: bytes) -> bytes | None:
-        """Take one request; return the answer where the request has one. Raises `WireError`."""
+        """Handle an encoded request and return its encoded reply, if it has one.
+
+        Raise `WireError` if it is malformed.
+        """
         request = wire.decode_request(payload)
         match request:
             case wire.LoadDocument(data, at_ms):
@@ -72,7 +82,7 @@ class Worker:
                         self._record(at_ms)
             case wire.Look(now):
                 self._record(self._unrecorded_at)
-                return wire.encode_reply(self._look(now))
+                return wire.encode_reply(self._report_services(now))
             case wire.Trace():
                 return wire.encode_reply(self._trace(request))
             case wire.Schedule():
@@ -81,10 +91,10 @@ class Worker:
         return None
 
     def _record(self, at_ms: int) -> None:
-        """Add the current state to the timeline. The next decision reuses what is read for this."""
+        """Record the current CIB state for later root cause tracing. The next scheduler run reuses the parsed state."""
         self._unrecorded_at = 0
         if at_ms and self._document is not None:
-            with suppress(CibError):  # the next decision reports it
+            with suppress(CibError):  # the next scheduler run reports the error
                 self._timeline.add(self._document.state(), at_ms, self._document.changes)
 
     def _trace(self, request: wire.Trace) -> wire.Seen:
@@ -96,54 +106,56 @@ class Worker:
         except StopIteration as finished:
             self._tracing = None
             return wire.Seen(causes=tuple(finished.value))
-        except Exception as error:  # a defect in the search must not end the process that decides
+        except Exception as error:  # a bug in cause tracing must not terminate the scheduler
             self._tracing = None
             return wire.Seen(trouble=repr(error), causes=(None,) * len(request.interruptions))
         return wire.Seen()
 
-    def _let_go(self) -> None:
+    def _discard_document(self) -> None:
         if self._document is not None:
             self._document.close()
             self._document = None
-            self._decisions = SuccessiveDecisions()
+            self._decisions = IncrementalScheduler()
 
     def _load(self, data: bytes) -> None:
-        self._let_go()
+        self._discard_document()
         try:
-            document = LiveDocument(Document.from_bytes(data, "the document"), self._zone, as_run=self._as_run)
+            document = LiveDocument(Document.from_bytes(data, "the CIB"), self._zone, as_run=self._as_run)
             document.state()
             self._document = document
         except CibError as error:
-            self._broken = f"the document can't be used: {error}"
+            self._broken = f"cannot load the CIB: {error}"
 
     def _apply(self, patch: Patch) -> None:
         if self._document is None:
             return
         try:
-            # A document that was loaded may be newer than a patch that was on its way by then.
+            # A freshly loaded CIB may already include a patch that was in transit.
             if patch.target is None or patch.target > self._document.version:
-                self._document.take(patch)
+                self._document.update(patch)
         except CibError as error:
-            self._let_go()
-            self._broken = f"a patch can't be applied: {error}"
+            self._discard_document()
+            self._broken = f"cannot apply a CIB patch: {error}"
 
     def _schedule(self, request: wire.Schedule) -> wire.WorkerReply:
         if self._document is not None and (difference := self._difference(self._document, request)):
-            self._let_go()
+            self._discard_document()
             self._broken = difference
         if self._document is None:
             return wire.Refused(request.request, self._broken)
         try:
             outcome = self._decisions.decide(self._document.state(), request.now)
         except CibError as error:
-            return wire.Refused(request.request, f"nothing can be decided: {error}", is_invalid=True)
-        # Whoever carries the graph out has no use for what is outside of it.
+            return wire.Refused(request.request, f"cannot schedule this configuration: {error}", is_invalid=True)
+        # The controller does not need the details of inputs that are not in the graph.
         graph = msgspec.structs.replace(outcome.graph, outside=())
-        graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
-        graph = with_migration_sources(with_early_looks(graph, outcome.cluster), outcome.cluster)
+        graph = with_announcements(
+            without_in_flight_conflicts(graph, outcome.cluster, self._decisions.components, request.busy)
+        )
+        graph = with_migration_sources(with_possible_arrivals(graph, outcome.cluster), outcome.cluster)
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans), outcome.cluster.topics)
 
-    def _look(self, now: int) -> wire.Seen:
+    def _report_services(self, now: int) -> wire.Seen:
         patches = [(each.at_ms, each.patch) for each in self._unseen]
         self._unseen.clear()
         if self._document is None:
@@ -153,22 +165,22 @@ class Worker:
             cluster = read_cluster(state, now)
             found = services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)
             results = self._results.read(patches, document, cluster, found)
-        except Exception as error:  # whatever is wrong with the telling must not cost a decision
+        except Exception as error:  # a bug in status reporting must not terminate the scheduler
             return wire.Seen(trouble=repr(error))
         return wire.Seen(str(document.version), tuple(found), results)
 
     def _difference(self, document: LiveDocument, request: wire.Schedule) -> str:
-        """Say in what our document is not the asker's; empty where it is.
+        """Describe how the scheduler worker's CIB differs from the controller's, or return "" if they match.
 
-        Status is compared by its version alone: a patch leads from one exact version to another. A configuration that
-        patches have changed is compared by its digest, which the asker has at hand and which is computed here once for
-        each version of it. What was loaded whole is the asker's; it may be newer than what was asked for.
+        The versions are always compared, and the worker's may be newer. This is enough for the status section, because
+        each patch applies to exactly one version. The configuration digest is compared too, but only if patches have
+        changed the configuration since the controller sent the full CIB.
         """
         ours, theirs = document.version, CibVersion(*request.version)
         if ours < theirs:
-            return f"the document is at version {ours}, the decision is wanted for {theirs}"
+            return f"the scheduler has CIB version {ours}, but version {theirs} was requested"
         if not request.configuration or ours.configuration != theirs.configuration:
             return ""
         if document.configuration_changed and document.configuration_digest() != request.configuration:
-            return f"the configuration at version {ours} is another one than the asker's"
+            return f"the scheduler's configuration at version {ours} differs from the controller's"
         return ""

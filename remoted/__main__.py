@@ -1,4 +1,4 @@
-"""`pacekeeper-remoted`: the daemon of a machine that only runs services. Directories come from the environment."""
+"""Entry point of `pacekeeper-remoted`, the remote node daemon. Its directories come from the environment."""
 
 from __future__ import annotations
 
@@ -6,39 +6,44 @@ import argparse
 import os
 import sys
 
-from crmd.remote_access.machines import DEFAULT_PORT
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from remoted import after_exit
+from crmd.remote_access.remote_node_certificates import DEFAULT_PORT
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integer_parsing import is_number
+from remoted import crash_cleanup
 from remoted.daemon import run
 
 PORT_VARIABLE = "PCMK_remote_port"
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run until SIGTERM; the exit code."""
+    """Run the daemon until SIGTERM and return its exit code."""
     parser = argparse.ArgumentParser(
         prog="pacekeeper-remoted",
-        description="Run the services that a cluster puts on this machine. On SIGTERM they are moved away first.",
+        description="Run this machine as a remote node, which runs cluster resources but does not vote or store the "
+        "configuration. The daemon runs in the foreground and is normally started by "
+        "pacekeeper-remoted.service. On SIGTERM, it waits for the cluster to move its resources away "
+        "and then exits. SIGHUP reopens the log file. For setup instructions, see 'crm help manual "
+        "remote-nodes'.",
     )
     parser.add_argument(
         "--port",
         type=_port,
         default=os.environ.get(PORT_VARIABLE) or str(DEFAULT_PORT),
-        help=f"the TCP port to which the cluster's nodes connect (default: {PORT_VARIABLE}, else {DEFAULT_PORT})",
+        help=f"TCP port on which to accept connections from cluster nodes (default: ${PORT_VARIABLE}, or "
+        f"{DEFAULT_PORT} if that is not set)",
     )
     parser.add_argument(
         "--after-exit",
         action="store_true",
-        help="used by systemd: stop the services if fencing is off and the daemon has ended without stopping them",
+        help="used by systemd: if fencing is disabled, stop any resources that a crashed daemon left running",
     )
     options, directories = parser.parse_args(argv), NodeDirectories.from_environment()
-    return after_exit.run(directories) if options.after_exit else run(directories, options.port)
+    return crash_cleanup.run(directories) if options.after_exit else run(directories, options.port)
 
 
 def _port(text: str) -> int:
     if not (is_number(text) and 0 < int(text) < 1 << 16):
-        raise argparse.ArgumentTypeError(f"'{text}' is no port: give a number from 1 to 65535")
+        raise argparse.ArgumentTypeError(f"'{text}' is not a valid port: expected a number from 1 to 65535")
     return int(text)
 
 

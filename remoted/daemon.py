@@ -1,4 +1,4 @@
-"""The shell of a remote machine: its port, its executor, its tools and the clock around the core."""
+"""The I/O shell of a remote node, which connects its core to the network, the executor, local tools and timers."""
 
 from __future__ import annotations
 
@@ -15,25 +15,26 @@ from functools import partial
 from pathlib import Path
 from typing import Any, assert_never
 
+from crmd.daemon.cli_server_process import ToolsProcess
 from crmd.daemon.event_loop import boottime_ms
-from crmd.daemon.inspector import Inspector
-from crmd.daemon.link_stream import LinkStream
-from crmd.daemon.tools_process import ToolsProcess
+from crmd.daemon.health_inspection_runner import Inspector
+from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import FromExecutor, ToExecutor
 from crmd.log import NoteLog
-from crmd.remote_access.files import UnusableFile
-from crmd.remote_access.machines import machine_context
+from crmd.remote_access.credential_files import UnusableFile
+from crmd.remote_access.remote_node_certificates import machine_context
 from crmd.remote_messages import Inspect, Secrets, ToolBytes, Trust, Trusted
-from crmd.serving.open_files import is_shortage
-from heartbeat.by_systemd import notify
+from crmd.serving.file_descriptor_limit import is_shortage
 from heartbeat.lock_file import is_locked, take_lock
-from ipc import exit_codes, unix
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from ipc.note import Note
-from ipc.output import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
+from heartbeat.systemd_unit import notify
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from ipc.log.record import Note
+from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from remoted.brought_secrets import BroughtSecrets
+from ipc.transport import unix_sockets
+from remoted.cli_request_relay import ToolRelay
 from remoted.events import (
     Effect,
     EmptyExecutor,
@@ -50,24 +51,30 @@ from remoted.events import (
 from remoted.executor_process import ExecutorProcess
 from remoted.lease import BACKSTOP_MS, Lease
 from remoted.lease_file import LeaseFile
-from remoted.listener import Heard, MemberListener, bind
 from remoted.machine import RemoteMachine
-from remoted.tool_relay import ToolRelay
-from remoted.trust import change_trust
+from remoted.secret_store import SecretStore
+from remoted.tls_listener import IncomingMessage, MemberListener, bind
+from remoted.trusted_ca_certificates import change_trust
 
 PROCESS = "remoted"
 LOG = "remoted.log"
 LOCK = "remoted.lock"
 CLOSE_S = 1.0
-FIRST_WORD_S = 10.0
-"""A link that is not the owner's by then is ended."""
+CLAIM_TIMEOUT_S = 10.0
+"""The time after which a connection is closed unless it belongs to the owner."""
 
 
 class RemoteDaemon:
-    """Hands events to the core one by one, and performs what comes back."""
+    """The remote node daemon.
+
+    It passes events to the node's state machine one at a time, and performs the requested I/O.
+    """
 
     def __init__(self, directories: NodeDirectories, log: NoteLog, context: ssl.SSLContext, systemd: str) -> None:
-        """`systemd`: where that is told how things stand, if anywhere."""
+        """Set up the remote node daemon.
+
+        `systemd` is the address of systemd's notification socket, or an empty string.
+        """
         self._directories = directories
         self._log = log
         self._systemd = systemd
@@ -77,25 +84,25 @@ class RemoteDaemon:
         self._core = RemoteMachine(self._lease_file.load())
         self._events: deque[Event] = deque()
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._links: dict[int, LinkStream[Heard]] = {}
+        self._links: dict[int, LinkStream[IncomingMessage]] = {}
         self._numbers = itertools.count(1)
         self._owner = 0
         self._executor = ExecutorProcess(directories, directories.log / LOG, self._post, log.note)
-        self._listener = MemberListener(context, self._linked, log.note)
+        self._listener = MemberListener(context, self._on_connected, log.note)
         self._relay = ToolRelay()
         self._inspector = Inspector()
         self._inspections: dict[int, asyncio.Task[None]] = {}
         self._tools = ToolsProcess(log.note)
-        self._secrets = BroughtSecrets(directories, log.note)
+        self._secrets = SecretStore(directories, log.note)
         self._defect: asyncio.Future[int] = self._loop.create_future()
 
     async def serve(self, bound: socket.socket) -> int:
-        """Run until the software is stopped; the exit code."""
+        """Run until the daemon is stopped, and return the exit code."""
         self._loop.set_exception_handler(self._loop_failed)
         self._loop.add_signal_handler(signal.SIGHUP, self._reopen_logs)
         for number in (signal.SIGTERM, signal.SIGINT):
             self._loop.add_signal_handler(number, self._stop_asked)
-        server = await unix.serve(self._directories.crmd_socket, self._relay.serve)
+        server = await unix_sockets.serve(self._directories.crmd_socket, self._relay.serve)
         executor = asyncio.create_task(self._executor.run())
         others = [asyncio.create_task(work) for work in (self._listener.run(bound), self._tools.keep())]
         for task in others:
@@ -119,7 +126,9 @@ class RemoteDaemon:
             await asyncio.wait(others, timeout=CLOSE_S)
 
     def _post(self, event: Event) -> None:
-        """Handled at once, so that nothing that comes over a link overtakes it."""
+        """Pass an event to the remote node's state machine without delay, so that it is handled before any later
+        message.
+        """
         self._events.append(event)
         if len(self._events) > 1:
             return
@@ -128,7 +137,7 @@ class RemoteDaemon:
                 self._handle(self._events[0])
                 self._events.popleft()
         except Exception as error:
-            self._broken(error)
+            self._on_internal_error(error)
 
     def _handle(self, event: Event) -> None:
         if isinstance(event, FromExecutor):
@@ -154,10 +163,10 @@ class RemoteDaemon:
             case LeaseChanged(lease):
                 self._lease_changed(lease)
             case EmptyExecutor():
-                self._relay.give_up()  # others count on the time of these stops, which no agent may spend waiting
-                self._executor.empty(effect)
+                self._relay.give_up()  # the cluster relies on prompt stops, so agents must not wait for an owner
+                self._executor.drain(effect)
             case ToExecutor(message):
-                self._secrets.ordering(message)
+                self._secrets.before_request(message)
                 self._executor.send(message)
             case SetTimer(name, at):
                 self._perform(CancelTimer(name))
@@ -176,7 +185,10 @@ class RemoteDaemon:
             self._lease_is_saved = True
         except OSError as error:
             if self._lease_is_saved:
-                text = f"Cannot save the lease in {self._directories.run}: {error.strerror}. Repair the directory"
+                text = (
+                    "Cannot save this remote node's lease (its permission to run resources) in "
+                    f"{self._directories.run}: {error.strerror}. Repair the directory"
+                )
                 self._log.note(Note("critical", "lease.not_saved", f"{text} before the daemon is restarted"))
             self._lease_is_saved = False
         self._executor.stop_at(lease.backstop_at)
@@ -186,18 +198,18 @@ class RemoteDaemon:
 
     @property
     def _status(self) -> str:
-        return f"connected to by {self._core.owner}" if self._core.owner else "no node of the cluster is connected"
+        return f"connected to {self._core.owner}" if self._core.owner else "no cluster node is connected"
 
-    def _linked(self, stream: LinkStream[Heard]) -> None:
+    def _on_connected(self, stream: LinkStream[IncomingMessage]) -> None:
         link = next(self._numbers)
         self._links[link] = stream
-        self._loop.call_later(FIRST_WORD_S, self._end_unless_owner, link)
-        stream.begin(partial(self._heard, link), lambda _reason: self._gone(link))
+        self._loop.call_later(CLAIM_TIMEOUT_S, self._end_unless_owner, link)
+        stream.begin(partial(self._on_message, link), lambda _reason: self._on_disconnected(link))
 
-    def _heard(self, link: int, message: Heard) -> None:
+    def _on_message(self, link: int, message: IncomingMessage) -> None:
         if isinstance(message, Trust):
             self._links[link].send(self._trust(message))
-            self._gone(link)
+            self._on_disconnected(link)
         elif isinstance(message, Inspect):
             if link not in self._inspections:
                 self._inspections[link] = asyncio.create_task(self._inspect(link, message))
@@ -206,7 +218,7 @@ class RemoteDaemon:
         elif link == self._owner and isinstance(message, ToolBytes):
             self._relay.answered(message)
         elif link == self._owner and isinstance(message, Secrets):
-            self._secrets.brought(message)
+            self._secrets.receive(message)
 
     async def _inspect(self, link: int, request: Inspect) -> None:
         result = await self._inspector.run(request.topic, request.question)
@@ -220,20 +232,26 @@ class RemoteDaemon:
             self._listener.context = change_trust(self._directories.config, order)
         except (ValueError, OSError, UnusableFile) as error:
             return Trusted(str(error)[:300])
-        text = "the members' new authority is the only one" if order.alone else "the members have a new authority"
+        text = (
+            "now trusting only the cluster's new certificate authority"
+            if order.alone
+            else ("added the cluster's new certificate authority")
+        )
         self._log.note(Note("notice", "link.authority", text))
         return Trusted()
 
     def _end_unless_owner(self, link: int) -> None:
         if link != self._owner and link in self._links and link not in self._inspections:
-            self._gone(link)
+            self._on_disconnected(link)
 
-    def _gone(self, link: int) -> None:
+    def _on_disconnected(self, link: int) -> None:
         self._perform(EndLink(link))
         self._post(MemberGone(link))
 
     def _stop_asked(self) -> None:
-        self._log.note(Note("notice", "stop.asked", "asked to stop; the cluster moves away what runs here"))
+        self._log.note(
+            Note("notice", "stop.asked", "shutdown requested; waiting for the cluster to move the resources away")
+        )
         notify(self._systemd, "STOPPING=1")
         self._post(StopAsked())
 
@@ -244,18 +262,18 @@ class RemoteDaemon:
 
     def _loop_failed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         if not is_shortage(context):
-            self._broken(context.get("exception") or RuntimeError(context["message"]))
+            self._on_internal_error(context.get("exception") or RuntimeError(context["message"]))
 
-    def _broken(self, error: BaseException) -> None:
-        """The executor sees this process end, and stops everything."""
+    def _on_internal_error(self, error: BaseException) -> None:
+        """Exit after an internal error. The executor detects the exit and stops all resources."""
         lines = "".join(traceback.format_exception(error))
-        self._log.note(Note("critical", "defect", f"the daemon ends because of a defect: {error!r}\n{lines}"))
+        self._log.note(Note("critical", "defect", f"exiting because of an internal error: {error!r}\n{lines}"))
         if not self._defect.done():
             self._defect.set_result(exit_codes.SOFTWARE)
 
 
 def run(directories: NodeDirectories, port: int) -> int:
-    """Run the daemon of the machine whose directories these are; the exit code."""
+    """Run the remote node daemon and return its exit code."""
     follow_rotation()
     try:
         context = machine_context(directories.config)
@@ -264,18 +282,25 @@ def run(directories: NodeDirectories, port: int) -> int:
     try:
         make_directory(directories.run, 0o755)
         if is_locked(directories.run / "crmd.lock"):
-            return _refuse(exit_codes.CONFIG, "this machine runs as a member of a cluster, and can't be both")
+            return _refuse(
+                exit_codes.CONFIG, "this machine is running as a cluster member and cannot also be a remote node"
+            )
         if take_lock(directories.run / LOCK) is None:
-            return _refuse(exit_codes.TRY_AGAIN, f"it runs already, with {directories.run}")
+            return _refuse(
+                exit_codes.TRY_AGAIN, f"another instance is already using the run directory {directories.run}"
+            )
         make_directory(directories.log, 0o750)
         os.close(open_output(directories.log / LOG))
     except OSError as error:
-        return _refuse(exit_codes.CANNOT_CREATE, f"{error.filename} can't be written: {error.strerror}")
+        return _refuse(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}")
     try:
         bound = bind(port)
     except OSError as error:
-        text = f"port {port} can't be used ({os.strerror(error.errno or 0)})"
-        return _refuse(exit_codes.UNAVAILABLE, f"{text}: stop pacemaker_remote if that runs, or name another by --port")
+        text = f"cannot listen on port {port} ({os.strerror(error.errno or 0)})"
+        return _refuse(
+            exit_codes.UNAVAILABLE,
+            f"{text}: stop pacemaker_remote if it is running, or choose another port with --port",
+        )
     with bound:
         return _run_with_log(directories, directories.log / LOG, bound, context)
 

@@ -1,6 +1,6 @@
-"""What the core of a remote machine is told (events) and what it asks its shell for (effects).
+"""The events and effects of a remote node's core.
 
-A link is known by a number that the shell gives to each, once, when a member has shown its certificate.
+A link is an authenticated TLS connection from a member. The I/O shell gives each one a unique number.
 """
 
 from __future__ import annotations
@@ -9,40 +9,41 @@ import msgspec
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecutor
 from crmd.remote_messages import MachineToMember, MemberToMachine
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from remoted.lease import Lease
 
 
 class FromMember(msgspec.Struct, frozen=True, tag=True):
-    """A message on a link."""
+    """A message arrived from a cluster member."""
 
     link: int
     message: MemberToMachine
 
 
 class MemberGone(msgspec.Struct, frozen=True, tag=True):
-    """A link has ended."""
+    """A member's connection has closed."""
 
     link: int
 
 
 class LifeBegan(msgspec.Struct, frozen=True, tag=True):
-    """An executor is being started that will be told this generation, and so knows no history.
+    """Event: the remote node starts afresh, with an executor that has no operation history.
 
-    It comes first, and after the end of each executor that was told to stop everything. One that died is started again
-    in the same life. No two lives of a machine have the same number.
+    Each such start is called an incarnation and has a number that is never reused. This is the daemon's first event. It
+    occurs again whenever the executor has exited after an instruction to stop all resources. Restarting a crashed
+    executor does not begin a new incarnation.
     """
 
     life: int
 
 
 class StopAsked(msgspec.Struct, frozen=True, tag=True):
-    """The software is to end: SIGTERM."""
+    """The daemon received SIGTERM and must shut down."""
 
 
 class SelfStopFinished(msgspec.Struct, frozen=True, tag=True):
-    """The executor has carried out `EmptyExecutor` and exited."""
+    """Event: the remote node's executor has run the stop action of every resource and has exited."""
 
 
 Event = (
@@ -59,27 +60,33 @@ Event = (
 
 
 class ToMember(msgspec.Struct, frozen=True, tag=True):
-    """Send on a link."""
+    """Send a message to a cluster member."""
 
     link: int
     message: MachineToMember
 
 
 class EndLink(msgspec.Struct, frozen=True, tag=True):
-    """Close a link, after what was sent on it."""
+    """Close a member's connection after sending any queued messages."""
 
     link: int
 
 
 class OwnerChanged(msgspec.Struct, frozen=True, tag=True):
-    """Tools reach the cluster by this link from now on, and it calls the machine so; 0: by none."""
+    """An instruction to forward the requests of local command-line tools over the cluster connection `link`.
+
+    `link` is 0 if no cluster node is connected. `node` is this remote node's name in the cluster.
+    """
 
     link: int
     node: str
 
 
 class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Give the executor `StopEverything`. When it has ended another life begins, or with `ends` the daemon ends."""
+    """An instruction to make the remote node's executor stop all resources and exit.
+
+    If `ends` is true, the daemon then exits too. Otherwise the daemon starts a new executor with no operation history.
+    """
 
     reason: str
     leave: tuple[str, ...] = ()
@@ -87,7 +94,12 @@ class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
 
 
 class LeaseChanged(msgspec.Struct, frozen=True, tag=True):
-    """Save the lease for the next daemon, and pass `Lease.backstop_at` to the executor and to systemd."""
+    """An instruction to save the lease, which limits how long this node may run resources while disconnected from the
+    cluster.
+
+    The saved lease survives a restart of the daemon. The deadline `Lease.backstop_at` is also passed to the executor
+    and to systemd, as a fallback in case the daemon cannot enforce the lease.
+    """
 
     lease: Lease
 
@@ -95,5 +107,7 @@ class LeaseChanged(msgspec.Struct, frozen=True, tag=True):
 Effect = ToMember | LeaseChanged | EndLink | OwnerChanged | EmptyExecutor | ToExecutor | SetTimer | CancelTimer | Note
 
 VIEW = 1
-"""The view that the executor is told, always. Who may order is decided before it, by ownership: the numbers of views
-of two halves of a cluster can't be compared."""
+"""The constant view number given to the executor.
+
+Ownership decides which member may send requests, because view numbers from different partitions cannot be compared.
+"""

@@ -1,4 +1,4 @@
-"""The executor of a remote machine, to which this daemon is both supervisor and controller."""
+"""Run a remote node's executor, for which this daemon acts as both supervisor and controller."""
 
 from __future__ import annotations
 
@@ -14,32 +14,35 @@ import msgspec
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor
 from heartbeat.lock_file import is_locked
-from heartbeat.supervision.children import Children
+from heartbeat.supervision.child_processes import Children
 from heartbeat.supervision.events import ProcessExited, ProcessStarted
-from ipc import exit_codes, unix
-from ipc.directories import NodeDirectories
+from ipc import exit_codes
+from ipc.access.permission_table import Privilege, may
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 from ipc.module_command import module_command
-from ipc.note import Note
-from ipc.permissions import Deed, may
 from ipc.supervision import Attach, StopEverything, ViewState
+from ipc.transport import unix_sockets
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, Hello
 from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan, SelfStopFinished
-from remoted.hang_watch import ANSWER, HangWatch
+from remoted.executor_hang_detector import ANSWER, HangWatch
 
 CONTROLLER = "crmd"
-"""The executor takes orders from the client of this name."""
+"""The client name from which the executor accepts action requests."""
 FIRST_PAUSE_S = 0.05
 LONGEST_PAUSE_S = 5.0
-"""Before one that has died is started again; one that lived for longer had no fault that comes back at once."""
+"""The maximum restart delay. The backoff is reset if the executor ran for longer than this."""
 _ENDS = {"exit code 0": exit_codes.OK, "exit code 1": exit_codes.ERROR}
-"""How one ends that was told to stop everything: all is stopped, or a stop has failed."""
+"""The exit statuses of an executor that was told to stop all resources: success, or a failed stop."""
 
 
 def kill_orphaned_executor(directories: NodeDirectories) -> None:
-    """Kill the executor of an earlier daemon, because nothing would notice if it hung.
+    """Kill an executor process that a previous run of the daemon left behind, because it is no longer monitored for
+    hangs.
 
-    Its running agents survive. The next executor waits for them and completes the stops.
+    Resource agents that are running are not killed. The next executor waits for them and finishes stopping the
+    resources.
     """
     lock = directories.run / "lrmd.lock"
     with contextlib.suppress(OSError, ValueError):
@@ -48,12 +51,18 @@ def kill_orphaned_executor(directories: NodeDirectories) -> None:
 
 
 class ExecutorProcess:
-    """Invariant: the core has heard of the end of one executor before anything of the next."""
+    """Starts the remote node's executor process, and restarts it when it exits.
+
+    The exit of one executor is always reported to the node's state machine before any event from the next executor.
+    """
 
     def __init__(
         self, directories: NodeDirectories, output: Path, post: Callable[[Event], None], note: Callable[[Note], None]
     ) -> None:
-        """`output`: the log file."""
+        """Create the supervisor of the executor process, but do not start the executor yet.
+
+        The executor logs to the file `output`.
+        """
         self._directories = directories
         self._post = post
         self._note = note
@@ -62,56 +71,60 @@ class ExecutorProcess:
         self._pid = 0
         self._watch = HangWatch(0)
         self._watching: asyncio.Task[None] | None = None
-        self._life = 0
+        self._incarnation = 0
         self._stop_at = 0
-        self._emptying: EmptyExecutor | None = None
-        self._supervised: unix.Connection | None = None
+        self._draining: EmptyExecutor | None = None
+        self._supervised: unix_sockets.Connection | None = None
         self._client: ExecutorClient | None = None
         self._talking = asyncio.Lock()
 
     async def run(self) -> int:
-        """Keep one running until it was emptied for the end of the daemon; the exit code."""
-        async with await unix.serve(self._directories.heartbeat_socket, self._attached):
+        """Run the executor, restarting it as needed, until the daemon shuts down. Return the exit code."""
+        async with await unix_sockets.serve(self._directories.heartbeat_socket, self._attached):
             while True:
-                self._life = max(self._life + 1, time.time_ns() // 1_000_000)
-                self._post(LifeBegan(self._life))
-                code = await self._live()
-                emptied, self._emptying = self._emptying, None
+                self._incarnation = max(self._incarnation + 1, time.time_ns() // 1_000_000)
+                self._post(LifeBegan(self._incarnation))
+                code = await self._run_incarnation()
+                emptied, self._draining = self._draining, None
                 self._post(SelfStopFinished())
                 if emptied is not None and emptied.ends:
                     return code
 
     def send(self, message: ControllerToExecutor) -> None:
-        """Dropped while there is none: the core has heard of that."""
+        """Send a message to the executor.
+
+        If no executor is connected, the message is dropped. This is safe, because the remote node's state machine has
+        already been notified of the disconnection.
+        """
         if self._client is not None:
             self._client.send(Hello(CONTROLLER, message.generation) if isinstance(message, Hello) else message)
 
-    def empty(self, order: EmptyExecutor) -> None:
-        """Have it stop everything and end; one that is not there now is told when it comes."""
-        self._emptying = order
-        self._tell_to_stop()
+    def drain(self, order: EmptyExecutor) -> None:
+        """Instruct the executor to stop all resources and exit, now or as soon as it connects."""
+        self._draining = order
+        self._send_stop_request()
         if not self._pid:
             kill_orphaned_executor(self._directories)
 
     def stop_at(self, at: int) -> None:
-        """Set the time at which the executor stops all resources without an order, or 0 for never."""
+        """Set the time at which the executor stops all resources on its own, or 0 for never."""
         self._stop_at = at
         self._send_view()
 
     def reopen_logs(self) -> None:
-        """The log file was renamed."""
+        """Signal the executor to reopen its log file."""
         self._children.reopen_logs()
 
-    async def _live(self) -> int:
+    async def _run_incarnation(self) -> int:
         pause_s = FIRST_PAUSE_S
         while True:
             began = time.monotonic()
             self._children.start("lrmd")
             how = await self._exits.get()
             async with self._talking:
-                if self._emptying is not None and how in _ENDS:
+                if self._draining is not None and how in _ENDS:
                     return _ENDS[how]
-            self._note(Note("error", "process.died", f"lrmd has ended ({how}), and is started again"))
+            self._note(Note("error", "process.died", f"lrmd has exited ({how}); restarting it"))
             pause_s = FIRST_PAUSE_S if time.monotonic() - began > LONGEST_PAUSE_S else min(2 * pause_s, LONGEST_PAUSE_S)
             await asyncio.sleep(pause_s)
 
@@ -127,24 +140,27 @@ class ExecutorProcess:
             self._exits.put_nowait(event.status)
 
     async def _kill_when_it_hangs(self, pid: int) -> None:
-        """What it runs survives it, and the next one goes on."""
+        """Kill the executor if it hangs. Its resources keep running, and the next executor takes them over."""
         await self._watch.until_it_hangs(self.send)
-        self._note(Note("error", "process.hangs", "lrmd does not answer; it is killed and started again"))
+        self._note(Note("error", "process.hangs", "lrmd is not responding; killing and restarting it"))
         self._children.kill(pid)
 
     def _child_note(self, note: Note) -> None:
         self._note(Note(note.level, note.event, note.text.replace("heartbeat", "pacekeeper-remoted"), note.fields))
 
-    async def _attached(self, connection: unix.Connection) -> None:
-        """Only the child of this process is listened to: an earlier daemon's stops what it has, and ends."""
-        if not may(connection.who, Deed.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
+    async def _attached(self, connection: unix_sockets.Connection) -> None:
+        """Accept a connection only from the executor that this daemon started.
+
+        An executor left by a previous daemon is rejected, and then stops its resources and exits.
+        """
+        if not may(connection.who, Privilege.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
             return
         if await connection.receive() != msgspec.msgpack.encode(Attach("lrmd", self._pid)):
             return
         async with self._talking:
             self._supervised = connection
             self._send_view()
-            self._tell_to_stop()
+            self._send_stop_request()
             controlling = asyncio.create_task(self._control(self._pid))
             while await connection.receive() is not None:
                 pass
@@ -160,7 +176,7 @@ class ExecutorProcess:
             else:
                 self._post(ExecutorConnected())
                 async for message in self._client.events():
-                    self._watch.heard()
+                    self._watch.record_activity()
                     if message != ANSWER:
                         self._post(FromExecutor(message))
                 self._client.close()
@@ -170,8 +186,8 @@ class ExecutorProcess:
 
     def _send_view(self) -> None:
         if self._supervised is not None:
-            self._supervised.send(msgspec.msgpack.encode(ViewState(VIEW, self._life, self._stop_at)))
+            self._supervised.send(msgspec.msgpack.encode(ViewState(VIEW, self._incarnation, self._stop_at)))
 
-    def _tell_to_stop(self) -> None:
-        if self._supervised is not None and self._emptying is not None:
-            self._supervised.send(msgspec.msgpack.encode(StopEverything(self._emptying.reason, self._emptying.leave)))
+    def _send_stop_request(self) -> None:
+        if self._supervised is not None and self._draining is not None:
+            self._supervised.send(msgspec.msgpack.encode(StopEverything(self._draining.reason, self._draining.leave)))

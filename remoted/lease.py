@@ -24,10 +24,12 @@ BACKSTOP_MS = 1000
 
 
 class LeaseState(Enum):
-    """What the cluster expects the node to do when contact is lost."""
+    """The state of a remote node's lease, which determines whether it must stop its resources when it loses the
+    cluster.
+    """
 
     NONE = "none"
-    """Nothing: fencing protects the resources, or the node is not in use."""
+    """No action is required, because fencing protects the resources or the node is not in use."""
     HELD = "held"
     """Stop all resources at `Lease.ends_at`."""
     SUSPENDED = "suspended"
@@ -37,7 +39,10 @@ class LeaseState(Enum):
 
 
 class Lease(msgspec.Struct, frozen=True):
-    """A lease state with its expiry time."""
+    """A time limit on how long a remote node may run resources after it loses contact with the cluster.
+
+    It is used in clusters that have no fencing.
+    """
 
     state: LeaseState = LeaseState.NONE
     ends_at: int = 0
@@ -45,7 +50,9 @@ class Lease(msgspec.Struct, frozen=True):
 
     @property
     def is_held(self) -> bool:
-        """Whether the lease has an expiry time."""
+        """Whether the remote node holds a lease, and so must stop its resources unless the cluster renews the lease in
+        time.
+        """
         return self.state is LeaseState.HELD
 
     @property
@@ -55,7 +62,10 @@ class Lease(msgspec.Struct, frozen=True):
 
     @property
     def backstop_at(self) -> int:
-        """When other processes must enforce the lease, or 0 for never."""
+        """The fallback deadline for stopping resources after the lease has expired, or 0 if there is none.
+
+        If this daemon has not acted by then, the executor and systemd enforce the stop.
+        """
         return self.ends_at + BACKSTOP_MS if self.is_held else 0
 
     def requires_stop(self, now: int) -> bool:
@@ -63,7 +73,11 @@ class Lease(msgspec.Struct, frozen=True):
         return self.state is LeaseState.REVOKED or (self.is_held and now >= self.ends_at)
 
     def after_beat(self, beat: Beat, now: int, *, is_fresh: bool) -> Lease:
-        """Return the lease after a beat. Only a fresh beat of a member that may run resources extends a lease."""
+        """Return the lease as updated by a heartbeat from the cluster node that controls this remote node.
+
+        An existing lease is extended only if that cluster node is allowed to run resources and `is_fresh` is true. A
+        heartbeat is not fresh if it may have been waiting in a backlog.
+        """
         if self.state is LeaseState.REVOKED:
             return self
         if not beat.lease_ms:
@@ -77,7 +91,7 @@ class Lease(msgspec.Struct, frozen=True):
         return NO_LEASE if self.is_held else self
 
     def after_self_stop(self) -> Lease:
-        """Return the lease after the executor has run all its stops and exited."""
+        """Return the new lease state for when the executor has run the stop action of every resource and exited."""
         return NO_LEASE if self.state is LeaseState.REVOKED else self
 
 

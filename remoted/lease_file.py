@@ -7,8 +7,8 @@ from pathlib import Path
 
 import msgspec
 
-from ipc.decoding import from_json
-from lrmd.run_directory import boot_identity
+from ipc.transport.safe_decoding import from_json
+from lrmd.saved_state_files import boot_identity
 from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease
 
 NAME = "remoted.lease"
@@ -21,7 +21,10 @@ class _Record(msgspec.Struct, frozen=True):
 
 
 class LeaseFile:
-    """One record of fixed size. It is overwritten in place, which still works when the file system is full."""
+    """The file that stores a remote node's lease across daemon restarts.
+
+    It holds one fixed-size record that is overwritten in place, which still works when the file system is full.
+    """
 
     def __init__(self, run: Path) -> None:
         self._path = run / NAME

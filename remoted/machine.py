@@ -1,6 +1,7 @@
-"""The core of a remote machine: one owner at a time, a join before any order, and a lease where nothing fences.
+"""The pure core of a remote node.
 
-Orders and results are dealt with by the very parts that a member has for its own executor.
+It accepts one owner at a time, requires a join before any action request, and enforces a lease if fencing is disabled.
+Requests and results are handled by the same code that a member uses for its local executor.
 """
 
 from __future__ import annotations
@@ -13,7 +14,18 @@ from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecuto
 from crmd.member.local_executor import LocalExecutor, NodeEffect, TableHere
 from crmd.member.recorder import RESEND_TIMER
 from crmd.outbox import Outbox, TellDc, take
-from crmd.peer_messages import Leased, OrderDone, Recorded, RemoteState, Results, Rival, Stopping, ToMachine, WasFenced
+from crmd.peer_messages import (
+    SERVICE_RELOADS,
+    Leased,
+    OrderDone,
+    Recorded,
+    RemoteState,
+    Results,
+    Rival,
+    Stopping,
+    ToMachine,
+    WasFenced,
+)
 from crmd.remote_messages import (
     Beat,
     Claim,
@@ -26,10 +38,11 @@ from crmd.remote_messages import (
     Standing,
     TellState,
 )
-from ipc.note import Level, Note
+from ipc.log.record import Level, Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
+from remoted.connection_takeover import prevails
 from remoted.events import (
     VIEW,
     Effect,
@@ -46,15 +59,14 @@ from remoted.events import (
     ToMember,
 )
 from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease, LeaseState
-from remoted.ownership import prevails
 
 LEASE_TIMER = "lease"
 STOP_TIMER = "stop"
 RESEND_MS = 2000
 STOP_ALONE_MS = 10_000
-"""How long a machine that is to stop waits for an owner, before it stops its resources itself."""
+"""How long a stopping node waits for an owner before it stops its resources itself."""
 STOP_OWNED_MS = 20 * 60_000
-"""How long it waits for the cluster to move them away."""
+"""How long a stopping node waits for the cluster to move its resources away."""
 BACKLOG_MS = 500
 """How long after a silence the messages of the owner count as delayed."""
 _STAMP = OrderStamp(VIEW, 0, "the owner", 0)
@@ -70,65 +82,71 @@ class _Owner:
     backlog_until: int = 0
     """Beats before this time may have waited in a buffer, and do not prove that the owner is still there."""
     joined: bool = False
-    """It was told the newest state."""
+    """Whether the owner has been sent the latest state."""
     knows_lease: bool = False
-    """It was told since then that the machine has one."""
+    """Whether the owner has been notified of the lease since the last join."""
 
 
 class RemoteMachine:
-    """Takes events, returns effects; see `events` for both."""
+    """The state machine of a remote node.
+
+    `remoted.events` defines its input events and the instructions that it returns.
+    """
 
     def __init__(self, lease: Lease = NO_LEASE) -> None:
-        """`lease` is the last lease that an earlier daemon saved since the machine booted."""
+        """Create the state machine of a remote node.
+
+        `lease` is the last lease that an earlier daemon saved since the machine booted.
+        """
         self._out: list[Effect] = []
         self._outbox: Outbox[NodeEffect] = Outbox()
         self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
         self._now = Milliseconds(0)
         self._owner: _Owner | None = None
-        self._life = 0
+        self._incarnation = 0
         self._number = 0
-        """That of the newest state, which may not be told yet."""
+        """The number of the latest state report, which may not have been sent yet."""
         self._tables_owed = 0
         self._lease = lease
         self._stopping = False
-        self._emptying = ""
-        """Why the executor stops everything."""
+        self._drain_reason = ""
+        """The reason why the executor is stopping all resources, or an empty string."""
 
     @property
     def owner(self) -> str:
-        """The member that owns it; empty: none does."""
+        """The name of the cluster member that runs this remote node's connection, or an empty string."""
         return self._owner.standing.member if self._owner is not None else ""
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Handle one event and return the effects to perform, in order."""
         self._now = now
         self._enforce_lease()
         match event:
             case FromMember():
-                self._heard(event)
+                self._on_member_message(event)
             case MemberGone(link):
                 if self._owner is not None and self._owner.link == link:
-                    self._note("warning", "owner.lost", f"the link to {self.owner} has ended")
+                    self._note("warning", "owner.lost", f"lost the connection to {self.owner}")
                     self._disown("")
-            case LifeBegan(life):
+            case LifeBegan(incarnation):
                 self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
-                self._life = self._node.generation = life
+                self._incarnation = self._node.generation = incarnation
                 self._announce_lease()
             case SelfStopFinished():
                 self._set_lease(self._lease.after_self_stop())
                 if not self._stopping:
-                    self._emptying = ""
+                    self._drain_reason = ""
             case StopAsked():
                 self._stop_asked()
             case ExecutorConnected():
-                # The first table comes before the results that nobody has acknowledged, so a second one is told.
+                # The first resource table arrives before any unacknowledged results, so request a second one to report.
                 self._node.executor_connected()
                 self._tables_owed = 1
                 self._ask_for_state()
             case FromExecutor(message):
                 self._node.from_executor(message, now)
             case ExecutorGone():
-                self._node.executor_gone(leaving=bool(self._emptying))
+                self._node.executor_gone(leaving=bool(self._drain_reason))
             case TimerFired(name):
                 self._timer(name)
         self._pass_on()
@@ -139,18 +157,18 @@ class RemoteMachine:
         for effect in take(self._outbox):
             match effect:
                 case TableHere(table):
-                    self._table_here(table)
+                    self._on_resource_table(table)
                 case TellDc(Results() | OrderDone() as message):
-                    self._tell(message)
+                    self._send_to_owner(message)
                 case ToExecutor() | SetTimer() | CancelTimer() | Note():
                     self._out.append(effect)
 
     # members
 
-    def _heard(self, event: FromMember) -> None:
+    def _on_member_message(self, event: FromMember) -> None:
         owner, message = self._owner, event.message
-        if self._stopping and self._emptying:
-            self._out.append(EndLink(event.link))  # as a moment later, when the software has ended
+        if self._stopping and self._drain_reason:
+            self._out.append(EndLink(event.link))  # behave as if the daemon had already exited
         elif isinstance(message, Knock):
             self._out += [ToMember(event.link, Here()), EndLink(event.link)]
         elif isinstance(message, Claim):
@@ -165,26 +183,26 @@ class RemoteMachine:
                 case TellState():
                     self._ask_for_state()
                 case Ordered(join, order):
-                    self._ordered(order, current=join == (self._life, self._number))
+                    self._on_request(order, current=join == (self._incarnation, self._number))
                 case Release():
                     self._released()
 
     def _claimed(self, link: int, claim: Claim) -> None:
         member, owner = claim.standing.member, self._owner
-        if self._emptying:
-            self._refuse(link, f"it is stopping what it runs: {self._emptying}")
+        if self._drain_reason:
+            self._refuse(link, f"it is stopping its resources: {self._drain_reason}")
             return
         if owner is not None and self._now < owner.heard_at + owner.silence_ms:
             if claim.node != owner.node:
-                self._refuse(link, f"it is connected to as {owner.node}, by {self.owner}")
+                self._refuse(link, f"it is already connected to {self.owner} under the name {owner.node}")
                 return
             if not prevails(claim, owner.standing):
-                self._refuse(link, f"it belongs to {self.owner}, which lives and is heard there")
-                self._tell(Rival(member))
+                self._refuse(link, f"it is controlled by {self.owner}, which is still connected to it")
+                self._send_to_owner(Rival(member))
                 return
-        self._disown(f"it belongs to {member} now")
+        self._disown(f"it is now controlled by {member}")
         self._owner = _Owner(link, claim.node, claim.standing, claim.silence_ms, self._now)
-        self._note("notice", "owner", f"{member} is the owner, in view {claim.standing.view}")
+        self._note("notice", "owner", f"{member} now controls this remote node (membership {claim.standing.view})")
         self._out.append(OwnerChanged(link, claim.node))
         if self._stopping:
             self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + STOP_OWNED_MS)))
@@ -194,7 +212,10 @@ class RemoteMachine:
         self._out += [ToMember(link, Owned(reason)), EndLink(link)]
 
     def _disown(self, reason: str) -> None:
-        """`reason` is told to the owner, if there is one."""
+        """Disconnect the cluster node that controls this remote node. Do nothing if none is connected.
+
+        A non-empty `reason` is sent to that node first.
+        """
         owner, self._owner = self._owner, None
         if owner is None:
             return
@@ -209,20 +230,24 @@ class RemoteMachine:
         self._set_lease(self._lease.after_beat(beat, self._now, is_fresh=self._now >= owner.backlog_until))
         self._out.append(ToMember(owner.link, Here()))
         if self._lease.is_held and owner.joined and not owner.knows_lease:
-            self._tell(Leased())
+            self._send_to_owner(Leased())
         owner.knows_lease = self._lease.is_held and owner.joined
         if self._stopping and beat.in_maintenance:
             self._end(leave_running=True)
 
-    def _ordered(self, order: ToMachine, *, current: bool) -> None:
-        """The DC takes what it ordered before the newest state for failed, as soon as it hears that."""
+    def _on_request(self, order: ToMachine, *, current: bool) -> None:
+        """Handle a request from the DC on a remote node.
+
+        A request to run an action is dropped if it was issued before this node last joined the cluster, because the DC
+        already treats that action as failed.
+        """
         if isinstance(order, Recorded):
             if current:
                 self._node.recorder.recorded(order.keys)
         elif isinstance(order, WasFenced):
-            self._empty("the cluster counts it as fenced")
+            self._drain("the cluster has recorded it as fenced")
         elif current:
-            self._node.order(replace(order, stamp=_STAMP))
+            self._node.handle_request(replace(order, stamp=_STAMP))
 
     def _released(self) -> None:
         self._note("notice", "owner.left", f"{self.owner} has stopped the connection")
@@ -244,13 +269,23 @@ class RemoteMachine:
         self._out += [LeaseChanged(lease), timer]
 
     def _enforce_lease(self) -> None:
-        """Stop all resources if the lease is over. This precedes every event, so a late beat cannot revive a lease."""
-        if self._emptying or not self._lease.requires_stop(self._now):
+        """Stop all resources if this node's lease from the cluster has ended.
+
+        The check runs before every event, so that a late heartbeat cannot renew an expired lease.
+        """
+        if self._drain_reason or not self._lease.requires_stop(self._now):
             return
         if self._lease.is_held:
-            self._empty("its lease has expired: fencing is off, and no member that may run resources is connected")
+            self._drain(
+                "this node's lease has expired, so it may no longer run resources. With fencing "
+                "disabled, a remote node must stay connected to a cluster member that is allowed to run "
+                "resources"
+            )
         else:
-            self._empty("the previous daemon ended before all resources were stopped, or its lease file is damaged")
+            self._drain(
+                "the previous pacekeeper-remoted process exited before all resources were stopped, or its "
+                "lease file is damaged"
+            )
 
     # joins
 
@@ -262,16 +297,24 @@ class RemoteMachine:
             self._tables_owed += 1
             self._node.greet()
 
-    def _table_here(self, table: ResourceTable) -> None:
+    def _on_resource_table(self, table: ResourceTable) -> None:
         self._tables_owed -= 1
         if self._tables_owed or self._owner is None:
             return
         self._owner.joined = True
         unrecorded, in_flight = self._node.recorder.unrecorded(), self._node.open_orders.in_flight()
-        self._tell(RemoteState(self._life, self._number, table, unrecorded, in_flight, self._stopping))
+        self._send_to_owner(
+            RemoteState(
+                self._incarnation, self._number, table, unrecorded, in_flight, self._stopping, (SERVICE_RELOADS,)
+            )
+        )
 
-    def _tell(self, message: MachineToMember) -> None:
-        """What is not told because there is no join is a part of the next one."""
+    def _send_to_owner(self, message: MachineToMember) -> None:
+        """Send a message to the cluster node that controls this remote node.
+
+        The message is dropped if this node has not joined the cluster over that connection yet. Nothing is lost,
+        because the node reports the same information when it joins.
+        """
         if self._owner is not None and self._owner.joined:
             self._out.append(ToMember(self._owner.link, message))
 
@@ -282,10 +325,10 @@ class RemoteMachine:
             return
         self._stopping = True
         in_maintenance = self._lease.state is LeaseState.SUSPENDED
-        if self._emptying or in_maintenance or (self._owner is None and not self._node.active.names()):
+        if self._drain_reason or in_maintenance or (self._owner is None and not self._node.active.names()):
             self._end(leave_running=in_maintenance)
             return
-        self._tell(Stopping())
+        self._send_to_owner(Stopping())
         wait_ms = STOP_ALONE_MS if self._owner is None else STOP_OWNED_MS
         self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + wait_ms)))
 
@@ -297,9 +340,9 @@ class RemoteMachine:
         elif name == STOP_TIMER:
             self._end(leave_running=False)
 
-    def _empty(self, reason: str) -> None:
-        self._note("critical", "machine.empties", f"Everything on this machine is stopped: {reason}")
-        self._disown(f"it is stopping what it runs: {reason}")
+    def _drain(self, reason: str) -> None:
+        self._note("critical", "machine.empties", f"Stopping all resources on this node: {reason}")
+        self._disown(f"it is stopping its resources: {reason}")
         self._set_lease(REVOKED_LEASE)
         self._stop_executor(EmptyExecutor(reason, ends=self._stopping))
 
@@ -308,10 +351,10 @@ class RemoteMachine:
         if not leave_running:
             self._set_lease(REVOKED_LEASE)
         leave = self._node.active.names() if leave_running else ()
-        self._stop_executor(EmptyExecutor("its cluster software is stopped", leave, ends=True))
+        self._stop_executor(EmptyExecutor("pacekeeper-remoted is shutting down", leave, ends=True))
 
     def _stop_executor(self, effect: EmptyExecutor) -> None:
-        self._emptying = effect.reason
+        self._drain_reason = effect.reason
         self._out += [CancelTimer(STOP_TIMER), effect]
 
     def _note(self, level: Level, event: str, text: str) -> None:

@@ -1,4 +1,4 @@
-"""Answers one question of `stonith_admin` with the fencer's own device selection. Nothing is switched."""
+"""Answer a `stonith_admin` query with the fencer's own device selection, without fencing anything."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from ipc.complaint import complaint
-from ipc.units import Milliseconds
+from ipc.text.fence_agent_errors import fence_agent_error
+from ipc.time_units import Milliseconds
+from stonith.agent_call_queue import DeviceRuns, describe_end
+from stonith.agent_metadata import MetadataError
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
+from stonith.device_search import DeviceSearch
 from stonith.events import AgentRan, DevicesChanged, RunAgent
-from stonith.hosts import configured_check, parse_list_output, static_names
-from stonith.inquiry import Inquiry
-from stonith.metadata import MetadataError
-from stonith.runs import DeviceRuns, describe_end
+from stonith.host_mapping import configured_check, parse_list_output, static_names
 from stonith.topology import UnreadableLevel
 
 Question = Literal["devices", "targets", "monitor"]
@@ -24,19 +24,25 @@ _JOB = 1
 
 
 class DeviceQuery:
-    """One query in progress. `names` and `problems` hold the result once `is_over` is true."""
+    """A query about fence devices that is in progress.
+
+    `names` and `problems` hold the result once `is_over` is true.
+    """
 
     def __init__(self, configured: DevicesChanged, question: Question, name: str, timeout_ms: int = 0) -> None:
-        """`timeout_ms` replaces the devices' own timeouts unless it is 0."""
+        """Prepare a query about the configured fence devices.
+
+        `timeout_ms` replaces the devices' own timeouts unless it is 0.
+        """
         self._registry, self._runs = DeviceRegistry(), DeviceRuns()
         self._registry.configure(configured)
         self._name, self._timeout_ms = name, timeout_ms
-        self._inquiry: Inquiry | None = None
+        self._inquiry: DeviceSearch | None = None
         self.names: tuple[str, ...] = ()
         self.problems: list[str] = []
         device = next((each for each in configured.devices if each.id == name), None)
         if question == "devices":
-            self._inquiry = Inquiry(self._registry, self._runs, _JOB, name)
+            self._inquiry = DeviceSearch(self._registry, self._runs, _JOB, name)
         elif device is None:
             self.problems.append(f"there is no fencing device '{name}'")
         elif question == "targets" and configured_check(device) == "static-list":
@@ -51,21 +57,21 @@ class DeviceQuery:
 
     def begin(self, now: Milliseconds) -> list[RunAgent]:
         """Return the agent calls that can start now."""
-        if self._inquiry is not None and self._inquiry.go_on():
+        if self._inquiry is not None and self._inquiry.advance():
             self._select(self._inquiry.reaching)
         orders = [run.order for run in self._runs.start(now)[0]]
         return [replace(order, timeout_ms=self._timeout_ms or order.timeout_ms) for order in orders]
 
     def ran(self, event: AgentRan, now: Milliseconds) -> list[RunAgent]:
-        """Take the result of an agent call, and return the calls that follow from it."""
+        """Process the result of a fence agent call, and return the next calls that the query needs."""
         run, _ = self._runs.end(event.run)
         assert run is not None
         if self._inquiry is None:
             self._record(run.device, event, lists=run.action == "list")
         elif run.purpose == "metadata":
             with suppress(MetadataError):  # the registry then assumes a standard agent
-                self._registry.learn(run.device, event.exit_code, event.output)
-            self._inquiry.heard(run.number)
+                self._registry.store_metadata(run.device, event.exit_code, event.output)
+            self._inquiry.run_finished(run.number)
         elif problem := self._inquiry.answered(run, event.exit_code, event.output, event.errors):
             self.problems.append(problem)
         return self.begin(now)
@@ -77,13 +83,13 @@ class DeviceQuery:
     def _record(self, device: Device, event: AgentRan, *, lists: bool) -> None:
         if event.exit_code != 0:
             what = "could not list its nodes" if lists else "does not answer"
-            why = complaint(event.errors) or describe_end(event.exit_code, event.output)
+            why = fence_agent_error(event.errors) or describe_end(event.exit_code, event.output)
             self.problems.append(f"the agent {device.agent} of {device.id} {what}: {why}")
         elif lists:
             self.names = parse_list_output(event.output)
 
     def _select(self, reaching: list[Device]) -> None:
-        """Keep the devices that the fencing topology lets the fencer use."""
+        """Set the query's result to those devices in `reaching` that the target's fencing topology allows."""
         try:
             plan = self._registry.alternatives(self._name, "off", reaching, on_target=False, is_up=False)
         except UnreadableLevel as error:
@@ -92,7 +98,7 @@ class DeviceQuery:
         used = {step.device.id for steps in plan for step in steps}
         self.names = tuple(device.id for device in reaching if device.id in used)
         self.problems += [
-            f"{device.id} is not used, because it is in no usable fencing level of {self._name}"
+            f"{device.id} is not used, because no usable fencing level of {self._name} includes this device"
             for device in reaching
             if device.id not in used
         ]

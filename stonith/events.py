@@ -1,83 +1,94 @@
-"""What a fencer is told (events) and what it asks for (effects)."""
+"""The events and effects of the fencer."""
 
 import msgspec
 
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.messages import FenceRecord, FencerMessage
 
 
 class DevicesChanged(msgspec.Struct, frozen=True, tag=True):
-    """Event: the devices and levels of the CIB now are these, in the document's order."""
+    """Event: the fence devices or topology levels in the CIB changed. They are listed in configuration order."""
 
     devices: tuple[Device, ...]
     levels: tuple[TopologyLevel, ...] = ()
     concurrent: bool = True
     """concurrent-fencing: whether several targets may be fenced at the same time."""
     watchdog_ms: int = 0
-    """fencing-watchdog-timeout: so long after its loss a node has reset itself, if its own watchdog does not need
-    longer. 0: that is not counted on; negative: the watchdog's time alone decides."""
+    """fencing-watchdog-timeout: the minimum wait for a lost node's watchdog reset. 0 disables watchdog fencing, and a
+    negative value derives the wait from the node's watchdog timeout alone.
+    """
     watchdog_hosts: tuple[str, ...] | None = None
-    """The nodes that a configured device of the agent fence_watchdog names; None: all."""
+    """The nodes listed by a fence_watchdog device, or None for all nodes."""
 
 
 class FencerMembers(msgspec.Struct, frozen=True, tag=True):
-    """Event: the members of the view, ourselves included."""
+    """Event: the membership changed. `members` includes this node."""
 
     members: tuple[str, ...]
     lives: tuple[tuple[str, int], ...] = ()
-    """The life in which each node was last seen, those outside the view too. A life ends when its node does."""
+    """The last known generation of each node, including nodes outside the view."""
     asks: bool = True
-    """A new fencer asks all of them for the history; otherwise it waits for HistoryWanted."""
+    """Whether a new fencer requests the history from all members now, instead of waiting for `HistoryWanted`."""
 
 
 class HistoryWanted(msgspec.Struct, frozen=True, tag=True):
-    """Event: these members have the whole history between them. A fencer that has never asked for it does now."""
+    """Event: the fencer should fetch the fencing history from `members`, unless it has already done so.
+
+    Together, these members have the complete history.
+    """
 
     members: tuple[str, ...]
 
 
-class OwnReset(msgspec.Struct, frozen=True):
-    """A node that resets itself when it is cut off from the majority: its watchdog is not fed then."""
+class WatchdogPromise(msgspec.Struct, frozen=True):
+    """A node that has promised to reset itself by watchdog if it loses contact with the majority."""
 
     name: str
     life: int
-    """The life that has promised it."""
+    """The generation that made the promise."""
     watchdog_ms: int
     without_since: Milliseconds | None
-    """Since when a majority, this node in it, has been together without that one; None: it is not."""
+    """The time since which the local node has been in a majority without that node, or None."""
 
 
 class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
-    """Event: who resets himself, and since when he is alone. It follows each MembersChanged."""
+    """Event: reports which other nodes have a watchdog that resets them if they become isolated.
 
-    nodes: tuple[OwnReset, ...]
+    The fencer receives this event after each membership change.
+    """
+
+    nodes: tuple[WatchdogPromise, ...]
 
 
 class FenceRequested(msgspec.Struct, frozen=True, tag=True):
-    """Event: make `target` be off, on, or restarted. Answered with exactly one FencingDone of this id."""
+    """Event: power `target` off or on, or reboot it. Exactly one `FencingDone` with the same ID follows."""
 
     id: int
     target: str
     action: FenceAction
     timeout_ms: int
-    """For each action on each device, where the device has no timeout of its own."""
+    """The timeout of each device action, unless the device has its own."""
     client: str
     wall: WallSeconds
     delay_ms: int = 0
-    """Beyond the devices' own delays (priority-fencing-delay)."""
+    """A delay in addition to the devices' own (priority-fencing-delay)."""
     head_start_ms: int = 0
-    """The target may be alive and have this node fenced, and is to win: so long is waited, unless the device has a
-    delay of its own or says that the target is off."""
+    """A delay that lets the target win a fence race between two nodes.
+
+    It is skipped if the device has its own delay or reports that the target is off.
+    """
     why: str = ""
-    """For people; empty where a person asks."""
+    """The cluster's reason for fencing. Empty for a manual request."""
 
 
 class AgentRan(msgspec.Struct, frozen=True, tag=True):
-    """Event: a RunAgent ended. `exit_code` is the agent's; None when it did not end by itself (timeout, no such
-    agent, the executor died)."""
+    """Event: a fence agent call has ended.
+
+    `exit_code` is None if the call timed out, the agent is not installed, or the executor died.
+    """
 
     run: int
     exit_code: int | None
@@ -87,11 +98,11 @@ class AgentRan(msgspec.Struct, frozen=True, tag=True):
 
 
 class ExecutorLost(msgspec.Struct, frozen=True, tag=True):
-    """Event: the local executor died; what became of the agents that it ran for us will never be known."""
+    """Event: the local executor died, so the results of the running fence agents will never be known."""
 
 
 class FenceConfirmed(msgspec.Struct, frozen=True, tag=True):
-    """Event: a person says that `target` is down. Answered with FencingDone of this id."""
+    """Event: an administrator confirmed that `target` is down. A `FencingDone` with the same ID follows."""
 
     id: int
     target: str
@@ -100,7 +111,7 @@ class FenceConfirmed(msgspec.Struct, frozen=True, tag=True):
 
 
 class HistoryCleaned(msgspec.Struct, frozen=True, tag=True):
-    """Event: a person has seen what is over of the history of `target` (empty: of all), and wants it forgotten."""
+    """Event: delete the completed fencing records of `target`, or of all nodes if it is empty."""
 
     target: str
 
@@ -128,9 +139,10 @@ FencerEvent = (
 
 
 class RunAgent(msgspec.Struct, frozen=True, tag=True):
-    """Effect: run a fence agent once; answered with AgentRan of the same `run`.
+    """An instruction to run a fence agent once. The result is reported in an `AgentRan` event with the same `run`
+    number.
 
-    `action` is what the agent is told; `parameters` are complete except for it.
+    `parameters` contains everything to pass to the agent except `action`.
     """
 
     run: int
@@ -142,15 +154,16 @@ class RunAgent(msgspec.Struct, frozen=True, tag=True):
 
 
 class KillAgent(msgspec.Struct, frozen=True, tag=True):
-    """Effect: give up on a RunAgent; its answer is not waited for any more."""
+    """An instruction to kill a running fence agent and discard its result."""
 
     run: int
 
 
 class FencingDone(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the outcome of a request. `ok` only when a device's agent said so, or a person did.
+    """The result of a fencing request, which the fencer reports to the local controller.
 
-    With the id 0 it is the success of what was done here for another member: that one may be gone by now.
+    Fencing succeeds only through a fence device, a watchdog or a manual confirmation. If `id` is 0, the request came
+    from another node, which may be down by now, and the fencing succeeded.
     """
 
     id: int
@@ -161,31 +174,33 @@ class FencingDone(msgspec.Struct, frozen=True, tag=True):
     executed_by: str
     reason: str
     life: int = 0
-    """The life of the target that is over: the newest that had been seen when the first device began. Of a later one
-    this says nothing."""
+    """The fenced generation: the latest one known when the last mandatory device started. Later ones may be running."""
 
 
 class SendFencer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send to these members; empty: to every other one."""
+    """An instruction to send a message to the fencers on the nodes in `to`. An empty `to` means all other members."""
 
     to: tuple[str, ...]
     message: FencerMessage
 
 
 class RecordChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the history changed here, by our own doing or by another node's word."""
+    """Notifies the controller that this node or another member has added or updated a record in the fencing history."""
 
     record: FenceRecord
 
 
 class FencedAlive(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this very life of this node counts as over, and what ran here is started elsewhere."""
+    """Notifies the controller that the cluster considers this node fenced, although the node is still running.
+
+    The other nodes are starting this node's resources.
+    """
 
     reason: str
 
 
 class ResetOrdered(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node has to reset itself now, since no device can do it."""
+    """An instruction to reset the local node immediately, because no fence device can fence it."""
 
     reason: str
 

@@ -1,25 +1,27 @@
-"""The fencer: carries out requests to fence a node, and reports success only when a device or a person said so.
+"""The fencer, which executes fencing requests and reports success only if the target is confirmed to be down.
 
-The rules (docs/design/fencing.md has the rest):
+- Each job has one target and one action. Identical requests share a job, and each gets exactly one reply.
+- A job tries the target's topology levels, or else each capable device, and then the other members in turn.
+- A node never runs an agent to fence itself, and a forwarded request is never forwarded again.
+- With watchdog fencing, waiting out the target's promised timeout replaces a device's confirmation.
 
-- A request is a job: one target, one action. Equal requests join it, and each is answered once.
-- It tries the levels that mean the target, else single devices that reach it, and then asks the other members in turn.
-- No node runs an agent against itself, and a request that was forwarded is never forwarded again.
-- Where a node resets itself by its watchdog, the time that it promised stands for a device's word.
+See docs/design/fencing.md.
 """
 
 from typing import assert_never
 
 from msgspec.structs import replace
 
-from ipc.note import Level as NoteLevel
-from ipc.note import Note
+from ipc.log.record import Level as NoteLevel
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
-from stonith.attempt import FencingAttempt
-from stonith.checkup import OFF
+from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
+from stonith.agent_metadata import MetadataError
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Chance, Device, FenceAction, is_same_node
+from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
+from stonith.device_search import DeviceSearch, fetch_missing_metadata
 from stonith.events import (
     AgentRan,
     DevicesChanged,
@@ -32,15 +34,15 @@ from stonith.events import (
     FencingDone,
     HistoryCleaned,
     HistoryWanted,
-    OwnReset,
     OwnResetsKnown,
     PeerSaid,
     ResetOrdered,
     SendFencer,
+    WatchdogPromise,
 )
+from stonith.fencing_attempt import FencingAttempt
+from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.history import FencingHistory
-from stonith.inquiry import Inquiry, ask_strangers
-from stonith.job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.messages import (
     CLUSTER,
     MANUAL,
@@ -52,54 +54,62 @@ from stonith.messages import (
     ResetYourself,
     ShareRecords,
 )
-from stonith.metadata import MetadataError
-from stonith.own_resets import NotCertain, OwnResets
-from stonith.runs import DeviceRun, DeviceRuns, describe_end
 from stonith.topology import UnreadableLevel, unreadable
+from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
 MAX_WAITING = 256
-"""Requests that may wait at the same time; one beyond is refused."""
+"""The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
-"""Requests of other members whose answers are remembered, in case that they were lost with a view."""
-_BACK = "it is back in a new life"
-_HELPLESS = "no device here can do it, other members are being asked"
+"""The number of replies to other members that are kept, in case a membership change drops them."""
+_REJOINED = "it has restarted and rejoined the cluster"
+_ALREADY_FORWARDED = (
+    "no device on this node can fence the target, and a fencing request has already been forwarded to other "
+    "cluster members"
+)
 
 
 class Fencer:
-    """The fencing core of one node. `handle` is its only door.
+    """The fencing state machine of one node. It performs no I/O, and all input goes through `handle`.
 
-    Invariant: for each FenceRequested and each ForwardRequest there is exactly one answer, and it is positive only
-    after every step of one alternative that must succeed has ended with exit code 0 while the job was waiting for
-    it, or after a FenceConfirmed.
+    Every `FenceRequested` and `ForwardRequest` gets exactly one reply.
+
+    Fencing is reported as successful in only three cases: (1) all mandatory agent calls of one fencing level or device
+    exited with status 0 before the fencer gave up on them; (2) the target's watchdog must have fired by now; (3) an
+    administrator confirmed that the target is down.
     """
 
     def __init__(self, node: str, chance: Chance, life: int = 0) -> None:
-        """`life` differs for each start of this node's controller."""
+        """Create the fencer of the local node.
+
+        `life` is a number that differs for each start of this node's controller.
+        """
         self._node = node
-        self._life = life
+        self._incarnation = life
         self._chance = chance
         self._out: list[FencerEffect] = []
         self._history = FencingHistory(node, self._out)
         self._device_registry = DeviceRegistry()
         self._runs = DeviceRuns()
-        self._own_resets = OwnResets()
+        self._own_resets = WatchdogFencing()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
-        """Whether the others were asked for what happened before this controller was started."""
-        self._lives: dict[str, int] = {}
-        """The life in which each node was last seen."""
+        """Whether this fencer has requested the earlier history from the other members."""
+        self._generations: dict[str, int] = {}
+        """The last known generation of each node."""
         self._jobs: dict[int, FencingJob] = {}
         self._last_job = 0
         self._unanswered: dict[int, str] = {}
-        """Runs whose end nobody will tell while their device may still act: which node is meant. That another run has
-        reset the node since says nothing of them: their agent may live on, and get through late."""
+        """The target of each agent run whose result was lost but whose device may still act.
+
+        A later successful run does not clear the entry, because the orphaned agent may still reach the device.
+        """
         self._answered: dict[RemoteWaiter, ForwardResult] = {}
-        """What other members' requests were answered, oldest first."""
+        """The replies to other members' requests, oldest first."""
         self._wall_ahead_ms = 0
         self._now = Milliseconds(0)
 
     def handle(self, event: FencerEvent, now: Milliseconds) -> list[FencerEffect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Handle one event and return the effects to perform, in order."""
         self._now = now
         match event:
             case DevicesChanged():
@@ -107,11 +117,11 @@ class Fencer:
             case FencerMembers():
                 self._members_changed(event)
             case HistoryWanted(members):
-                self._ask_once(members)
+                self._request_history_once(members)
             case OwnResetsKnown(nodes):
-                self._own_resets.know(nodes)
+                self._own_resets.set_promises(nodes)
                 for job in [job for job in self._jobs.values() if job.stage is JobStage.OWN_RESET]:
-                    self._await_own_reset(job)
+                    self._await_watchdog_reset(job)
             case FenceRequested():
                 self._read_wall(event.wall)
                 self._requested(event)
@@ -126,78 +136,88 @@ class Fencer:
             case HistoryCleaned():
                 self._history.clean_up(event.target)
             case PeerSaid():
-                self._peer_said(event)
+                self._on_peer_message(event)
             case TimerFired():
                 self._timer_fired(event.name)
             case _:
                 assert_never(event)
-        self._start_what_can()
+        self._start_queued_jobs()
         self._start_runs()
         effects = list(self._out)
         self._out.clear()
         return effects
 
     def records(self, target: str = "") -> tuple[FenceRecord, ...]:
-        """The history, newest first, of one target or of all."""
+        """Return the fencing history of one target node, or of all nodes, newest first."""
         return tuple(r for r in reversed(self._history.records()) if not target or is_same_node(r.target, target))
 
     @property
     def node(self) -> str:
-        """Whose fencer this is."""
+        """The name of the local node."""
         return self._node
 
     @property
     def resets(self) -> tuple[str, ...]:
-        """The nodes that are to be reset or switched off, as far as it is this fencer's doing or was asked for here."""
+        """The nodes that may still be rebooted or powered off because of a request handled by this fencer."""
         going_on = {each.target for each in self._jobs.values() if each.action != "on"}
         return tuple(sorted(going_on.union(self._unanswered.values())))
 
-    # What the world tells
+    # Configuration, membership and peers
 
     def _devices_changed(self, event: DevicesChanged) -> None:
         self._device_registry.configure(event)
         self._own_resets.configure(event)
         for problem in unreadable(event.levels):
             self._note(
-                "error", "fence.level", f"{problem}; nodes that it may mean can't be fenced until it is corrected"
+                "error",
+                "fence.level",
+                f"{problem}; nodes that the pattern might match cannot be fenced until the pattern is corrected",
             )
         for job in self._jobs.values():
             job.outdated = job.stage is not JobStage.QUEUED
-        ask_strangers(self._device_registry, self._runs)  # now, so that an emergency does not wait for it
+        fetch_missing_metadata(
+            self._device_registry, self._runs
+        )  # fetch metadata now, so that fencing need not wait for it
 
     def _members_changed(self, event: FencerMembers) -> None:
         before, self._members = self._members, event.members
-        self._lives = dict(event.lives)
-        self._history.members_changed(event.members, self._lives.get(self._node))
-        self._drop_outlived()
+        self._generations = dict(event.lives)
+        self._history.members_changed(event.members, self._generations.get(self._node))
+        self._cancel_for_restarted_targets()
         gone = [name for name in before if name not in event.members]
         new = tuple(name for name in event.members if name not in before)
-        self._repeat_requests(event.members)  # they or their answers may have ended with the last view
+        self._repeat_requests(event.members)  # the view change may have dropped requests or replies
         self._forget_members(gone)
         self._history.greet(new, [name for name in event.members if name in before])
         if event.asks:
-            self._ask_once(new)
+            self._request_history_once(new)
 
-    def _ask_once(self, members: tuple[str, ...]) -> None:
+    def _request_history_once(self, members: tuple[str, ...]) -> None:
         if (others := tuple(name for name in members if name != self._node)) and not self._introduced:
             self._introduced = True
-            self._history.ask(others)
+            self._history.request_from(others)
 
     def _repeat_requests(self, members: tuple[str, ...]) -> None:
-        """Ask these once more for what they are to do; who did it, or is at it, knows the key."""
+        """Resend the unanswered fencing requests that were forwarded to `members`.
+
+        This is safe, because each request has a unique key by which the receiver recognises a duplicate.
+        """
         for job in self._jobs.values():
             if job.stage is JobStage.FORWARDED and job.asked[-1] in members:
                 self._out.append(SendFencer((job.asked[-1],), self._forward_request(job)))
 
-    def _drop_outlived(self) -> None:
-        """A node that is back in a new life is not what the cluster wanted fenced. Where no device has begun, none
-        needs to: the controllers see when it joins what it has, and ask again if they have to."""
-        for job in list(self._jobs.values()):
-            if not job.begun and not job.by_people and self._is_outlived(job.target, job.life):
-                self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
+    def _cancel_for_restarted_targets(self) -> None:
+        """Cancel the automatic fencing of nodes that have restarted and rejoined, unless a fence device has begun to
+        act.
 
-    def _is_outlived(self, target: str, life: int) -> bool:
-        return target in self._members and self._lives.get(target, life) != life
+        Such a node reports its resources when it joins, and the DC requests fencing again if necessary.
+        """
+        for job in list(self._jobs.values()):
+            if not job.begun and not job.by_people and self._has_restarted(job.target, job.life):
+                self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
+
+    def _has_restarted(self, target: str, life: int) -> bool:
+        return target in self._members and self._generations.get(target, life) != life
 
     def _forget_members(self, gone: list[str]) -> None:
         for name in gone:
@@ -206,53 +226,61 @@ class Fencer:
             job.waiters = [w for w in job.waiters if not (isinstance(w, RemoteWaiter) and w.sender in gone)]
         for job in list(self._jobs.values()):
             if job.stage is JobStage.FORWARDED and job.asked[-1] in gone:
-                self._forward_failed(job, f"{job.asked[-1]}, which was asked to do it, left the cluster")
+                self._forward_failed(job, f"{job.asked[-1]} left the cluster while handling the fencing request")
 
-    def _peer_said(self, event: PeerSaid) -> None:
+    def _on_peer_message(self, event: PeerSaid) -> None:
         match event.message:
             case ShareRecords():
                 going_on = {job.record.key for job in self._jobs.values()}
-                self._history.take(event.message, going_on, self._wall())
+                self._history.merge(event.message, going_on, self._wall())
                 if event.message.asks:
-                    self._history.tell(event.sender)
-                    self._repeat_requests((event.sender,))  # what the controller before was asked is forgotten
+                    self._history.send_to(event.sender)
+                    self._repeat_requests((event.sender,))  # the restarted controller has lost earlier requests
             case ForwardRequest():
-                self._asked_by_member(RemoteWaiter(event.sender, event.message.key), event.message)
+                self._on_forwarded_request(RemoteWaiter(event.sender, event.message.key), event.message)
             case ForwardResult():
                 key = event.message.key
                 job = next((each for each in self._jobs.values() if each.record.key == key), None)
                 expected = job is not None and job.stage is JobStage.FORWARDED
                 if job is None or not expected or job.asked[-1] != event.sender:
-                    self._note("warning", "fence.late", f"the answer of {event.sender} came too late and is ignored")
+                    self._note(
+                        "warning", "fence.late", f"ignoring a fencing result from {event.sender} that came too late"
+                    )
                 elif event.message.ok:
                     self._finish(job, ok=True, device=event.message.device, by=event.sender, reason="")
                 else:
                     self._forward_failed(job, f"on {event.sender}: {event.message.reason}")
-            case ResetYourself(life):
-                if life == self._lives.get(self._node):
-                    reason = f"{event.sender} says that it has to, and no device can do it"
+            case ResetYourself(incarnation):
+                if incarnation == self._generations.get(self._node):
+                    reason = f"{event.sender} asked this node to reset itself, because no device can fence this node"
                     self._out.append(ResetOrdered(reason))
 
-    def _asked_by_member(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
-        """Fence for another member; what it asks again is done once, and answered again."""
+    def _on_forwarded_request(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
+        """Fence on behalf of another member. A repeated request is not executed again, but its reply is resent."""
         if answer := self._answered.get(waiter):
             self._out.append(SendFencer((waiter.sender,), answer))
         elif not any(waiter in job.waiters for job in self._jobs.values()):
-            life = max(message.life, self._lives.get(message.target, 0))
-            if message.life and message.client == CLUSTER and self._is_outlived(message.target, message.life):
-                self._answer(waiter, message.target, message.action, False, "", _BACK)
+            incarnation = max(message.life, self._generations.get(message.target, 0))
+            if message.life and message.client == CLUSTER and self._has_restarted(message.target, message.life):
+                self._answer(waiter, message.target, message.action, False, "", _REJOINED)
                 return
             self._enlist(
-                waiter, message.target, message.action, message.timeout_ms, message.delay_ms, message.client, life,
+                waiter,
+                message.target,
+                message.action,
+                message.timeout_ms,
+                message.delay_ms,
+                message.client,
+                incarnation,
                 message.why,
-            )  # fmt: skip
+            )
 
     # Requests
 
     def _requested(self, event: FenceRequested) -> None:
-        waiter, life = LocalWaiter(event.id), self._lives.get(event.target, 0)
+        waiter, incarnation = LocalWaiter(event.id), self._generations.get(event.target, 0)
         self._enlist(
-            waiter, event.target, event.action, event.timeout_ms, event.delay_ms, event.client, life, event.why
+            waiter, event.target, event.action, event.timeout_ms, event.delay_ms, event.client, incarnation, event.why
         )
         if event.head_start_ms and (job := self._jobs.get(self._last_job)) is not None and waiter in job.waiters:
             job.head_start_ms = event.head_start_ms
@@ -269,25 +297,25 @@ class Fencer:
         why: str = "",
     ) -> None:
         if isinstance(waiter, RemoteWaiter) and is_same_node(target, self._node) and action != "on":
-            self._answer(waiter, target, action, False, "", "a node does not fence itself")
+            self._answer(waiter, target, action, False, "", "a node cannot fence itself")
             return
         if sum(len(job.waiters) for job in self._jobs.values()) >= MAX_WAITING:
-            self._answer(waiter, target, action, False, "", f"{MAX_WAITING} fencing requests are waiting already")
+            self._answer(waiter, target, action, False, "", f"{MAX_WAITING} fencing requests are already pending")
             return
         for job in self._jobs.values():
             same = is_same_node(job.target, target) and job.action == action
-            # What a device has begun may have ended an earlier life than the one that is meant now: that one needs a
-            # job of its own, or a node that runs would be taken for dead.
+            # A job whose device has started may have fenced an earlier incarnation. A later one needs its own job, or a
+            # running node would be recorded as fenced.
             if same and (not job.begun or job.life == life):
                 if isinstance(waiter, RemoteWaiter) and job.stage is JobStage.FORWARDED:
-                    self._answer(waiter, target, action, False, "", _HELPLESS)
+                    self._answer(waiter, target, action, False, "", _ALREADY_FORWARDED)
                 else:
                     job.waiters.append(waiter)
                     job.keys += [waiter.key] if isinstance(waiter, RemoteWaiter) else []
                     job.life = max(job.life, life)
                     job.by_people = job.by_people or client != CLUSTER
                     self._note(
-                        "notice", "fence.joined", f"{target} is being fenced already",
+                        "notice", "fence.joined", f"{target} is already being fenced",
                         target=target, action=action, client=client,
                     )  # fmt: skip
                 return
@@ -302,14 +330,16 @@ class Fencer:
         job = FencingJob(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life, client != CLUSTER)
         self._jobs[number] = job
         if job.local:
-            self._history.keep(record)
-        text = f"{target} is to be fenced{': ' if why else ''}{why}"
+            self._history.publish(record)
+        text = f"Fencing of {target} requested{': ' if why else ''}{why}"
         self._note("notice", "fence.asked", text, target=target, action=action, client=client)
 
-    def _start_what_can(self) -> None:
-        """Start queued jobs: one for each target, and one at all where fencing is not concurrent.
+    def _start_queued_jobs(self) -> None:
+        """Start queued fencing jobs. Only one job runs per target, or only one in total if concurrent fencing is
+        disabled.
 
-        Last thing in each turn, never while a job is being finished: what is started may end at once.
+        Call this after an event has been fully handled, not while another job is being completed. A new job can finish
+        immediately, which would re-enter the completion code.
         """
         while (job := self._startable()) is not None:
             self._start(job)
@@ -323,17 +353,17 @@ class Fencer:
 
     def _start(self, job: FencingJob) -> None:
         if is_same_node(job.target, self._node) and job.action != "on":
-            job.problems.append("a node does not fence itself")
+            job.problems.append("a node cannot fence itself")
             self._forward(job)
             return
         job.stage = JobStage.GATHERING
         if not self._device_registry.devices:
             job.problems.append("no fencing device is configured")
-        job.inquiry = Inquiry(self._device_registry, self._runs, job.number, job.target)
+        job.inquiry = DeviceSearch(self._device_registry, self._runs, job.number, job.target)
         self._inquire(job, job.inquiry)
 
-    def _inquire(self, job: FencingJob, inquiry: Inquiry) -> None:
-        if inquiry.go_on():
+    def _inquire(self, job: FencingJob, inquiry: DeviceSearch) -> None:
+        if inquiry.advance():
             self._plan(job, inquiry.reaching)
 
     def _plan(self, job: FencingJob, usable: list[Device]) -> None:
@@ -343,7 +373,7 @@ class Fencer:
                 job.action,
                 usable,
                 on_target=is_same_node(job.target, self._node),
-                is_up=self._is_here(job.target),
+                is_up=self._is_member(job.target),
             )
         except UnreadableLevel as error:
             job.problems.append(str(error))
@@ -352,28 +382,30 @@ class Fencer:
                 what = "switch on" if job.action == "on" else "fence"
                 job.problems.append(f"no device can {what} {job.target}")
         delay_ms = job.delay_ms + self._device_delay_ms(job) if job.plan else 0
-        # Which of two nodes survives is decided at the first device that switches something.
+        # A fence race between two nodes is decided by the first device that actually fences.
         device = next((way[0].device for way in job.plan if not way[0].device.only_listens), None)
         if device is not None and not delay_ms and not device.has_delay:
             delay_ms = job.head_start_ms
             if delay_ms:
-                self._look(job, device)
-        self._go_on_after(job, delay_ms)
+                self._query_power_status(job, device)
+        self._continue_after(job, delay_ms)
 
     def _device_delay_ms(self, job: FencingJob) -> int:
-        """What the first device of the next alternative wants to be waited."""
+        """Return the fencing delay of the first device in the level or device sequence that the job will try next."""
         return job.plan[0][0].device.delay_ms(job.target, self._chance) if job.plan and job.action != "on" else 0
 
-    def _go_on_after(self, job: FencingJob, delay_ms: int) -> None:
+    def _continue_after(self, job: FencingJob, delay_ms: int) -> None:
         if delay_ms > 0:
             job.stage = JobStage.DELAYING
-            self._note("info", "fence.delay", f"fencing of {job.target} starts after its delay", delay_ms=delay_ms)
+            self._note(
+                "info", "fence.delay", f"fencing of {job.target} starts after the fencing delay", delay_ms=delay_ms
+            )
             self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + delay_ms)))
         else:
             self._next_alternative(job)
 
-    def _look(self, job: FencingJob, device: Device) -> None:
-        """A target that is off needs no head start."""
+    def _query_power_status(self, job: FencingJob, device: Device) -> None:
+        """Query the target's power status, because the fencing delay can be skipped if it is already off."""
         parameters = self._device_registry.parameters(device, "status", job.target)
         self._runs.begin(job.number, "look", device, "status", parameters, job.head_start_ms)
 
@@ -388,7 +420,11 @@ class Fencer:
         self._act(job, job.attempt)
 
     def _start_runs(self) -> None:
-        """Start the agents whose devices have a free place; what came back while they waited is what they reset."""
+        """Start the queued fence agent calls whose devices are free.
+
+        The target's current incarnation (run of its cluster software) is recorded in the job. If the target restarts
+        later, a successful call does not prove that the new incarnation was fenced.
+        """
         runs, effects = self._runs.start(self._now)
         self._out += effects
         for run in runs:
@@ -399,21 +435,25 @@ class Fencer:
                     self._begin(job)
 
     def _begin(self, job: FencingJob) -> None:
-        """From now on the target may be reset at any moment: success will end the life that is known by now."""
+        """Mark a fencing job as started, which means that it may reset its target at any time.
+
+        Also record the target's current incarnation (run of its cluster software). A success does not cover a later
+        incarnation.
+        """
         job.begun = True
-        job.life = max(job.life, self._lives.get(job.target, 0))
+        job.life = max(job.life, self._generations.get(job.target, 0))
 
     def _act(self, job: FencingJob, attempt: FencingAttempt) -> None:
         step = attempt.step
         if step is None:
-            # Safe: every step that has to succeed has done so, see Attempt.
+            # All mandatory steps have succeeded; see `FencingAttempt`.
             self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
             return
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
-        if attempt.is_patient:
-            parameters |= self._device_registry.patience(step.device, attempt.left_ms)
+        if attempt.uses_full_timeout:
+            parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
-        self._tell_who(job, self._node, step.device.id)
+        self._record_executor(job, self._node, step.device.id)
 
     def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str) -> None:
         text = f"{run.action} by {run.device.id}: {problem}"
@@ -426,15 +466,19 @@ class Fencer:
             self._act(job, attempt)
         else:
             job.problems.append(text)
-            self._go_on_after(job, self._device_delay_ms(job))
+            self._continue_after(job, self._device_delay_ms(job))
 
     def _forward(self, job: FencingJob) -> None:
-        """Ask the next other member; without one the job has failed. What was corrected meanwhile goes first."""
-        if not job.by_people and self._is_outlived(job.target, job.life):
-            self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
+        """Forward a fencing job to the next cluster member that has not tried it. If all have tried, use watchdog
+        fencing.
+
+        If the fence device configuration has changed in the meantime, retry on this node first.
+        """
+        if not job.by_people and self._has_restarted(job.target, job.life):
+            self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
             return
         if job.outdated:
-            job.look_again()
+            job.restart()
             self._start(job)
             return
         others = [
@@ -442,12 +486,12 @@ class Fencer:
             for member in self._members
             if member not in (self._node, *job.asked) and (job.action == "on" or not is_same_node(member, job.target))
         ]
-        # Only `on` is asked of the target, and some devices give it its disks back only there.
+        # Only `on` is ever forwarded to the target. Try it first, because some devices can unfence only from there.
         others.sort(key=lambda member: not is_same_node(member, job.target))
         if not job.local or not others:
-            self._leave_to_target(job)
+            self._fall_back_to_watchdog(job)
             return
-        # Who asked us is answered first: two members that ask each other would otherwise wait for each other.
+        # Reply to forwarded requests first, so that two members never wait for each other.
         for waiter in [waiter for waiter in job.waiters if isinstance(waiter, RemoteWaiter)]:
             job.waiters.remove(waiter)
             self._answer(waiter, job.target, job.action, False, "", "; ".join(job.problems))
@@ -455,16 +499,18 @@ class Fencer:
         self._begin(job)
         job.asked.append(others[0])
         limit = job.timeout_ms * 3 + DEFAULT_QUERY_TIMEOUT_MS * 2 + job.delay_ms
-        self._tell_who(job, others[0], "")
+        self._record_executor(job, others[0], "")
         self._out.append(SendFencer((others[0],), self._forward_request(job)))
         self._out.append(SetTimer(job.forward_timer, Milliseconds(self._now + limit)))
 
-    # The target's own doing
+    # Watchdog fencing
 
-    def _leave_to_target(self, job: FencingJob) -> None:
-        """Nothing that is here can do it, and nobody else is to be asked: perhaps the target resets itself.
+    def _fall_back_to_watchdog(self, job: FencingJob) -> None:
+        """Use watchdog fencing after no member could fence the target with a device. Fail the job if that is
+        impossible.
 
-        Of a request that another member made, that one waits for it; unless it is the target.
+        A job that another member forwarded here also fails, because that member waits for the watchdog itself. The
+        exception is a request that came from the target node.
         """
         by_target = any(
             isinstance(each, RemoteWaiter) and is_same_node(each.sender, job.target) for each in job.waiters
@@ -475,37 +521,42 @@ class Fencer:
             except NotCertain as reason:
                 job.problems += [str(reason)] if str(reason) else []
             else:
-                self._begin_own_reset(job, promise)
+                self._begin_watchdog_fencing(job, promise)
                 return
         self._finish(job, ok=False, device="", by=self._node, reason="; ".join(job.problems))
 
-    def _begin_own_reset(self, job: FencingJob, promise: OwnReset) -> None:
+    def _begin_watchdog_fencing(self, job: FencingJob, promise: WatchdogPromise) -> None:
         job.stage = JobStage.OWN_RESET
-        self._tell_who(job, WATCHDOG, WATCHDOG)
-        if self._is_here(job.target):
-            # It is heard, and not lost: nobody else makes it go.
+        self._record_executor(job, WATCHDOG, WATCHDOG)
+        if self._is_member(job.target):
+            # The target is still a member and keeps feeding its watchdog, so ask it to reset.
             self._begin(job)
             limit = Milliseconds(self._now + job.timeout_ms)
             self._out += [SendFencer((job.target,), ResetYourself(job.life)), SetTimer(job.reset_timer, limit)]
             return
-        job.begun = False  # whoever was asked has failed by now
-        text = f"{job.target} is lost and resets itself; that is waited for"
-        if self._own_resets.disbelieves(promise):
-            text += f"; fencing-watchdog-timeout is too short for its watchdog, which takes {promise.watchdog_ms} ms"
+        job.begun = False  # all earlier attempts have failed by now
+        text = f"Waiting for the lost node {job.target} to be reset by its watchdog"
+        if self._own_resets.is_timeout_too_short(promise):
+            text += (
+                f"; fencing-watchdog-timeout is too short for the node's watchdog timeout of {promise.watchdog_ms} ms"
+            )
         self._note("notice", "fence.own_reset", text, target=job.target)
-        self._await_own_reset(job)
+        self._await_watchdog_reset(job)
 
-    def _is_here(self, target: str) -> bool:
+    def _is_member(self, target: str) -> bool:
         return any(is_same_node(member, target) for member in self._members)
 
-    def _await_own_reset(self, job: FencingJob) -> None:
-        """Look whether the target must have reset itself by now."""
-        if self._is_here(job.target):
-            if not job.begun or self._is_outlived(job.target, job.life):
-                why = "it is back"
-                if self._is_outlived(job.target, job.life):
+    def _await_watchdog_reset(self, job: FencingJob) -> None:
+        """Complete the job if the target's watchdog must have fired by now, or set a timer for that time."""
+        if self._is_member(job.target):
+            if not job.begun or self._has_restarted(job.target, job.life):
+                why = "it has rejoined the cluster"
+                if self._has_restarted(job.target, job.life):
                     # A restart of the cluster software looks the same as a reboot, so this is no confirmation.
-                    why = "it restarted and rejoined before the watchdog timeout, so its reset is unconfirmed"
+                    why = (
+                        "the node restarted and rejoined before the watchdog timeout, so it is unknown "
+                        "whether the watchdog reset it"
+                    )
                 self._finish(job, ok=False, device="", by=self._node, reason=why, needless=True)
             return
         try:
@@ -518,11 +569,11 @@ class Fencer:
         else:
             self._out.append(SetTimer(job.reset_timer, at))
 
-    def _tell_who(self, job: FencingJob, by: str, device: str) -> None:
-        """Let the history say who is at it, and by what."""
+    def _record_executor(self, job: FencingJob, by: str, device: str) -> None:
+        """Record in the history which node and device are executing the job."""
         if job.local:
             job.record = replace(job.record, executed_by=by, device=device)
-            self._history.keep(job.record)
+            self._history.publish(job.record)
 
     def _forward_request(self, job: FencingJob) -> ForwardRequest:
         record = job.record
@@ -537,15 +588,15 @@ class Fencer:
         job.problems.append(problem)
         self._forward(job)
 
-    # Answers of agents
+    # Agent results
 
     def _agent_ran(self, event: AgentRan) -> None:
         run, effects = self._runs.end(event.run)
         self._out += effects
         if run is None:
-            # Its job has been answered. A success that comes now must not count: what it answered may have been
-            # relied upon, and the node may have come back since.
-            self._note("warning", "fence.late", "the answer of a fence agent came too late and is ignored")
+            # The job has already been answered, so a late success must not count. The cluster may have acted on that
+            # reply, and the node may have returned since.
+            self._note("warning", "fence.late", "ignoring a fence agent's result that came too late")
             return
         self._settle(run, event.exit_code, event.output, event.errors)
 
@@ -554,11 +605,14 @@ class Fencer:
             run, effects = self._runs.end(number)
             self._out += effects
             if run is not None:
-                self._doubt(run)
+                self._track_orphaned_run(run)
                 self._settle(run, None, "", "the executor that ran the agent died")
 
-    def _doubt(self, run: DeviceRun) -> None:
-        """A device was told to act, and its answer goes to nobody: it may do so until its time is over."""
+    def _track_orphaned_run(self, run: DeviceRun) -> None:
+        """Record that the result of a fence agent call was lost.
+
+        The device may still fence the target until the call times out.
+        """
         job = self._jobs.get(run.job)
         if run.purpose == "act" and run.action != "on" and run.started is not None and job is not None:
             self._unanswered[run.number] = job.target
@@ -572,9 +626,9 @@ class Fencer:
             self._settle(run, None, "", "the executor did not answer in time")
 
     def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> None:
-        """A run is over: whoever waits for it goes on."""
+        """Pass the result of an agent run to the jobs that are waiting for it."""
         if run.purpose == "metadata":
-            self._learn(run, exit_code, output)
+            self._on_metadata(run, exit_code, output)
             return
         job = self._jobs.get(run.job)
         if job is None:
@@ -597,15 +651,15 @@ class Fencer:
         else:
             self._step_failed(job, job.attempt, run, describe_end(exit_code, errors or output))
 
-    def _learn(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
+    def _on_metadata(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
         device = run.device
         try:
-            self._device_registry.learn(device, exit_code, output)
+            self._device_registry.store_metadata(device, exit_code, output)
         except MetadataError as error:
-            text = f"the metadata of {device.agent} can't be read: {error}"
+            text = f"cannot read the metadata of {device.agent}: {error}"
             self._note("warning", "fence.metadata", text, device=device.id, agent=device.agent)
         for waiting in list(self._jobs.values()):
-            if waiting.inquiry is not None and waiting.inquiry.heard(run.number):
+            if waiting.inquiry is not None and waiting.inquiry.run_finished(run.number):
                 self._inquire(waiting, waiting.inquiry)
 
     def _timer_fired(self, name: str) -> None:
@@ -624,45 +678,45 @@ class Fencer:
             self._next_alternative(job)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time")
-        elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_here(job.target):
-            self._finish(job, ok=False, device="", by=self._node, reason="it was told to reset itself, and did not")
+        elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):
+            self._finish(job, ok=False, device="", by=self._node, reason="the node did not reset itself when requested")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET:
-            self._await_own_reset(job)
+            self._await_watchdog_reset(job)
 
-    # The end
+    # Completion
 
     def _confirmed(self, event: FenceConfirmed) -> None:
         if any(is_same_node(member, event.target) for member in self._members):
-            # Whoever is heard is up, whatever a person says who has mixed up two names: what runs there would be
-            # started elsewhere, too.
-            reason = "it is not down, the cluster hears it; once it is off, say so again"
+            # A member is certainly up, so the administrator may have confused two names. Accepting this would start its
+            # resources a second time.
+            reason = "the node is still sending heartbeats. Power it off and retry"
             self._note(
-                "warning", "fence.not_confirmed", f"{event.target} was said to be down, but {reason}",
+                "warning", "fence.not_confirmed", f"Cannot confirm {event.target} as down: {reason}",
                 target=event.target, client=event.client,
             )  # fmt: skip
             self._out.append(FencingDone(event.id, event.target, "off", False, MANUAL, self._node, reason))
             return
         for job in list(self._jobs.values()):
             if is_same_node(job.target, event.target) and job.action != "on":
-                job.life = self._lives.get(event.target, 0)
+                job.life = self._generations.get(event.target, 0)
                 self._finish(job, ok=True, device=MANUAL, by=event.client, reason="")
-        wall, life = self._wall(), self._lives.get(event.target, 0)
+        wall, incarnation = self._wall(), self._generations.get(event.target, 0)
         self._last_job += 1
-        self._history.keep(
+        self._history.publish(
             FenceRecord(
                 key=self._key(self._last_job), target=event.target, action="off", state=FencingState.SUCCESS,
                 origin=self._node, client=event.client, executed_by=self._node, device=MANUAL, asked_at=wall,
-                completed_at=wall, reason="a person confirmed that it is down", life=life,
+                completed_at=wall, reason="manually confirmed as down", life=incarnation,
             )
         )  # fmt: skip
         self._note(
-            "warning", "fence.confirmed", f"a person confirmed that {event.target} is down; no device checked it",
+            "warning", "fence.confirmed", f"{event.target} was manually confirmed as down; no device verified this",
             target=event.target, client=event.client,
         )  # fmt: skip
-        self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", life))
+        self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", incarnation))
 
     def _finish(self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str, needless: bool = False) -> None:
-        """Tell everybody who waits; `needless`: it is given up because nobody needs it any more."""
+        """Complete a job and reply to all its requesters. `needless` means that fencing is no longer required."""
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
         self._out += [CancelTimer(timer) for timer in (job.delay_timer, job.forward_timer, job.reset_timer)]
@@ -670,9 +724,9 @@ class Fencer:
             self._history.end(key, ok=ok, by=by, device=device, reason=reason, life=job.life, now=self._wall())
             for key in job.keys
         ]
-        # Who joined a request of another member has its record already.
+        # A local request that joined another member's request shares that request's record.
         if job.local and (not any(ended) or self._history.has(job.record.key)):
-            self._history.keep(
+            self._history.publish(
                 replace(
                     job.record, state=FencingState.ended(well=ok), executed_by=by, device=device,
                     completed_at=self._wall(), reason=reason, life=job.life if ok else 0,
@@ -681,18 +735,21 @@ class Fencer:
         level: NoteLevel = "notice" if ok or needless else "error"
         what = f"{job.target} was fenced" if ok else f"{job.target} could not be fenced: {reason}"
         if needless:
-            what = f"{job.target} is not fenced: {reason}"
+            what = f"Fencing of {job.target} was cancelled: {reason}"
         self._note(level, "fence.done", what, target=job.target, action=job.action, device=device, by=by)
         for waiter in job.waiters:
             self._answer(waiter, job.target, job.action, ok, device, reason, by, job.life)
         if ok and job.action != "on" and not job.local:
-            # Whoever asked may be gone, the target itself for instance: the outcome must not go with it.
+            # Report the result locally too, because the requester may be down. It may even be the target.
             self._out.append(FencingDone(0, job.target, job.action, True, device, by, "", job.life))
         if ok:
             self._satisfy(job, device, by)
 
     def _satisfy(self, done: FencingJob, device: str, by: str) -> None:
-        """What waited to end the same life, or an earlier one, has nothing left to do."""
+        """After a successful fencing, also complete the queued fencing jobs that it has made unnecessary.
+
+        These are jobs with the same action and target, unless they are for a later incarnation (restart) of the target.
+        """
         for other in list(self._jobs.values()):
             same = is_same_node(other.target, done.target) and other.action == done.action != "on"
             if same and not other.begun and 0 < other.life <= done.life:
@@ -725,7 +782,7 @@ class Fencer:
         self._wall_ahead_ms = wall * 1000 - self._now
 
     def _key(self, number: int) -> str:
-        return f"{self._node}.{self._wall()}.{self._life}.{number}"
+        return f"{self._node}.{self._wall()}.{self._incarnation}.{number}"
 
     def _wall(self) -> WallSeconds:
         return WallSeconds((self._now + self._wall_ahead_ms) // 1000)

@@ -1,4 +1,4 @@
-"""Merging an element into another: what `modify` does. Nothing is ever deleted by it.
+"""Merges one XML element into another for the `modify` operation. A merge never deletes anything.
 
 Source: Pacemaker's CIB operation modify.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from cib.document import Document
-from cib.editing.targets import detached
+from cib.editing.request_targets import detached
 from cib.tree.xml import Element, is_comment, name_of
 from cib.values.scalars import add_scores, format_score, score_or
 
@@ -16,7 +16,10 @@ _INCREMENT = re.compile(r"(?P<name>[^+=]+)(?:\+\+|\+=(?P<amount>.*))$")
 
 
 def merge(document: Document, target: Element, source: Element, *, score_update: bool) -> None:
-    """Set the attributes of `source` on `target`, and merge its children or append them; `source` is used up."""
+    """Copy the attributes of `source` to `target`, and merge or append its children.
+
+    Do not use `source` afterwards, because children may have been moved out of it.
+    """
     for name, value in source.attrib.items():
         key, text = str(name), str(value)
         if score_update:
@@ -35,9 +38,10 @@ def merge(document: Document, target: Element, source: Element, *, score_update:
 
 
 def incremented(name: str, old: str | None, new: str) -> str:
-    """Return the value to store for `name++` and `name+=N`; any other value as it is.
+    """Return the value to store for an attribute, evaluating the increment syntax `name++` or `name+=N` in `new`.
 
-    An old value that is no score counts 0. Without an old value the text is stored as it is.
+    If `new` is not an increment, or there is no old value, return `new` unchanged. An old value that is not a valid
+    score counts as 0.
     """
     match = _INCREMENT.match(new) if old is not None and "+" in new else None
     if match is None or match.group("name") != name:

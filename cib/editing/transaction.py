@@ -18,21 +18,21 @@ _COMMAND = "cib_command"
 _INPUT = "cib_calldata"
 _PREFIX = "cib_"
 _NAMES = {"apply_diff": "patch"}
-"""Operations that have another name there."""
+"""Maps Pacemaker's operation names to ours where they differ."""
 _XPATH, _MULTIPLE, _CAN_CREATE, _SCORE_UPDATE = 0x2, 0x4, 0x8, 0x800
-"""Bits of cib_callopt that mean something here; the others say how an answer travels."""
+"""The supported bits of `cib_callopt`. The others only control how the reply is delivered."""
 _DRY_RUN = 0x200
 
 
 def read_transaction(data: bytes) -> tuple[Request, ...]:
-    """Return the requests in their order.
+    """Parse a `cib_transaction` document into its requests, in order.
 
-    Raises `NotFoundError` where the document is no transaction, `UnsupportedError` for a command that has no place in
-    one (a query, or anything for one node), `InvalidRequestError` for one that makes no sense.
+    Raise `NotFoundError` if the document is not a transaction, `UnsupportedError` for a query or a node-specific
+    command, and `InvalidRequestError` for a malformed command.
     """
     root = parse_input(data, "a transaction")
     if root.tag != ROOT:
-        raise NotFoundError(f"this is no transaction: the outermost element is <{name_of(root)}>, expected <{ROOT}>")
+        raise NotFoundError(f"the input is not a transaction: the root element is <{name_of(root)}>, expected <{ROOT}>")
     return tuple(_request(command, number) for number, command in enumerate(elements(root), 1))
 
 
@@ -43,10 +43,12 @@ def _request(command: Element, number: int) -> Request:
     operation = _NAMES.get(name, name)
     if operation not in get_args(OperationName) or operation == "query":
         allowed = ", ".join(f"{_PREFIX}{known}" for known in get_args(OperationName) if known != "query")
-        text = f"command {number}: '{command.get('cib_op', '')}' can't be part of a transaction, only {allowed}"
+        text = f"command {number}: '{command.get('cib_op', '')}' cannot be part of a transaction. Use one of {allowed}"
         raise UnsupportedError(text)
     if command.get("cib_host"):
-        raise UnsupportedError(f"command {number}: a transaction is for the whole cluster, not for one node")
+        raise UnsupportedError(
+            f"command {number}: cib_host is not allowed, because a transaction applies to the whole cluster"
+        )
     options = _options(command, number)
     section = command.get("cib_section", "")
     return Request(
@@ -63,14 +65,14 @@ def _request(command: Element, number: int) -> Request:
 def _options(command: Element, number: int) -> int:
     text = command.get("cib_callopt", "0")
     if not text.isascii() or not text.isdigit() or len(text) > 10:
-        raise InvalidRequestError(f"command {number}: cib_callopt is a sum of bits, not '{text}'")
+        raise InvalidRequestError(f"command {number}: cib_callopt must be a decimal bit mask, not '{text}'")
     if int(text) & _DRY_RUN:
-        raise UnsupportedError(f"command {number}: a part of a transaction can't be a dry run")
+        raise UnsupportedError(f"command {number}: a command in a transaction cannot be a dry run")
     return int(text)
 
 
 def _input(command: Element, number: int) -> bytes:
     inputs = [element for holder in elements(command) if holder.tag == _INPUT for element in elements(holder)]
     if len(inputs) > 1:
-        raise InvalidRequestError(f"command {number}: {_INPUT} holds one element, not {len(inputs)}")
+        raise InvalidRequestError(f"command {number}: {_INPUT} must contain one element, not {len(inputs)}")
     return serialise(inputs[0]) if inputs else b""

@@ -1,14 +1,14 @@
-"""The patch that leads from one document to another, found by comparing them.
+"""Computes the patch between two documents by comparing them.
 
-Children are matched by name and id, comments by their text; the longest run of children that keep their order stays,
-the others move.
+Children are matched by tag and id, and comments by text. The longest subsequence of children that keep their order
+stays in place, and the others are moved.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
 
-from cib.patches.from_journal import modification
+from cib.patches.from_undo_journal import modification
 from cib.patches.patch import Attributes, Change, Create, Delete, Modify, Move
 from cib.tree.elements import AttributesChanged, Inserted, Tree, attributes_of
 from cib.tree.xml import Element, is_comment, name_of, path_step, serialise
@@ -17,29 +17,31 @@ _Key = tuple[str, str | None]
 
 
 def compare(before: Element, after: Element, unchanged: Element | None = None) -> tuple[Change, ...]:
-    """Return the changes that make a copy of `before` equal to `after`; both are roots of the same name.
+    """Return the changes that turn `before` into `after`. Both must be root elements with the same tag.
 
-    `unchanged` is an element of `before` whose partner in `after` only stands for it.
+    `unchanged` is a subtree of `before` that is excluded from the comparison, so `after` needs only a placeholder
+    element there.
     """
     return DocumentComparison(unchanged).changes(before, after)
 
 
 def compare_by_journal(before: Element, tree: Tree) -> tuple[Change, ...]:
-    """As `compare`, where the journal of `tree` has all that was done to a copy of `before`: only that is looked at.
+    """Return the changes between the document `before` and `tree`, an edited copy of it.
 
-    Unlike `record.changes_of` it finds that an element which was replaced differs in one value, or not at all.
+    Only the elements listed in the copy's undo journal are compared. For a replaced element, the result contains only
+    the parts that differ, whereas `cib.patches.from_undo_journal.changes_of` reports the whole element.
     """
     return _JournalComparison(Touched(tree)).changes(before, tree.root)
 
 
 class Touched:
-    """The elements of a tree that may be others than before the entries of its journal."""
+    """The set of elements that a tree's undo journal shows as possibly changed."""
 
     def __init__(self, tree: Tree) -> None:
         self._around: set[Element] = set()
-        """What was changed, and what stands around it."""
+        """Changed elements and their ancestors."""
         self._new: set[Element] = set()
-        """What came in or got another id: nothing in it is known to be where it was."""
+        """Inserted or renamed elements, whose whole subtrees must be compared."""
         for entry in tree.entries_since(0):
             element: Element | None
             if isinstance(entry, AttributesChanged):
@@ -59,35 +61,45 @@ class Touched:
         return element in self._around or self.is_new(element)
 
     def is_new(self, element: Element) -> bool:
-        """Whether it, or something around it, came in or got another id."""
+        """Return whether the element or an ancestor was inserted or given a new id."""
         return element in self._new or not self._new.isdisjoint(element.iterancestors())
 
 
 class DocumentComparison:
-    """How two documents are compared; a subclass may describe the same difference in other changes."""
+    """Computes the patch changes between two documents.
+
+    Subclasses can override how children are matched and how differences are expressed.
+    """
 
     def __init__(self, unchanged: Element | None = None) -> None:
         self._unchanged = unchanged
 
     def changes(self, before: Element, after: Element) -> tuple[Change, ...]:
-        """Return the deletions, in the order of the old document, and then all else in the order of the new one."""
+        """Return the changes that turn `before` into `after`.
+
+        Deletions come first, in the order of the old document. The other changes follow in the order of the new
+        document.
+        """
         deleted, others = self._element(before, after, path_step(after))
         return (*deleted, *others)
 
     def modified(self, path: str, before: Attributes, after: Attributes) -> Modify | None:
-        """Describe a change of attributes, whose order counts; None where it is not worth a change."""
+        """Return the change between two ordered attribute lists, or None if the difference can be ignored."""
         return modification(path, before, after)
 
     def match(self, old_nodes: list[Element], new_nodes: list[Element]) -> dict[int, int]:
-        """Return for positions in the new list the position of the node in the old list that becomes it."""
+        """Map the position of each new child to the position of the matching old child."""
         return _without_moved_comments(match_by_key(old_nodes, new_nodes), new_nodes)
 
     def staying(self, pairs: dict[int, int], _old_count: int) -> set[int]:
-        """Return the new positions of the nodes that need not move: their order is the same in both lists."""
+        """Return the new positions of the children that need not move, because their relative order is unchanged."""
         return _longest_ordered(pairs)
 
     def _element(self, before: Element, after: Element, path: str) -> tuple[list[Change], list[Change]]:
-        """Return the deletions below an element, and its other changes."""
+        """Compare two versions of an element.
+
+        Return the deletions in its subtree and, separately, all other changes.
+        """
         others: list[Change] = []
         old, new = attributes_of(before), attributes_of(after)
         change = self.modified(path, old, new) if old != new else None
@@ -119,7 +131,9 @@ class DocumentComparison:
         return self._deleted(old_nodes, kept, path), others
 
     def _deleted(self, old_nodes: list[Element], kept: dict[int, list[Change]], path: str) -> list[Change]:
-        """Return the deletions of children that are not kept, and those inside the kept ones."""
+        """Return the patch's deletions for an element: its removed children, and the deletions inside the remaining
+        ones.
+        """
         deleted: list[Change] = []
         already = 0
         for index, node in enumerate(old_nodes):
@@ -147,11 +161,13 @@ class _JournalComparison(DocumentComparison):
             return False
         if self._touched.is_new(after) or _is_replaced(before, after):
             return super()._differ(before, after)
-        return True  # whether it does is seen inside, without writing all of it
+        return True  # The recursion finds any difference without serialising the whole subtree.
 
 
 def _is_replaced(before: Element, after: Element) -> bool:
-    """Whether an element is deleted and created anew, as paths cannot tell its children apart."""
+    """Return whether a patch must delete and recreate an element, because patch paths cannot distinguish its children
+    from each other.
+    """
     return _paths_are_ambiguous(before) or _paths_are_ambiguous(after)
 
 
@@ -160,7 +176,10 @@ def _key(node: Element) -> _Key:
 
 
 def match_by_key(old_nodes: list[Element], new_nodes: list[Element]) -> dict[int, int]:
-    """Pair the nodes of two lists by name and id, comments by their text: the first ones of each kind first."""
+    """Pair the new children of an element with the old ones, and return a map from new position to old position.
+
+    Elements are paired by tag and id, and comments by their text. Duplicates are paired in document order.
+    """
     waiting: dict[_Key, list[int]] = {}
     for index, node in enumerate(old_nodes):
         waiting.setdefault(_key(node), []).append(index)
@@ -175,13 +194,16 @@ def match_by_key(old_nodes: list[Element], new_nodes: list[Element]) -> dict[int
 
 
 def _without_moved_comments(pairs: dict[int, int], new_nodes: list[Element]) -> dict[int, int]:
-    """Drop pairs of comments that would have to move: a path cannot name one comment of several."""
+    """Remove moved comments from the matched (old, new) children.
+
+    A patch cannot move a comment, because a path cannot distinguish sibling comments.
+    """
     staying = _longest_ordered(pairs)
     return {new: old for new, old in pairs.items() if new in staying or not is_comment(new_nodes[new])}
 
 
 def _longest_ordered(pairs: dict[int, int]) -> set[int]:
-    """Return the new positions of the longest run of nodes whose order is the same in both lists."""
+    """Return the new positions of the largest set of children whose relative order is the same before and after."""
     tails: list[int] = []
     ends: list[int] = []
     previous: dict[int, int | None] = {}

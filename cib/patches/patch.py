@@ -1,6 +1,6 @@
-"""A patch: what leads from one exact version of a CIB to another, as plain values.
+"""The data types of a patch, which transforms one exact version of a CIB into another.
 
-Source: Pacemaker's patchsets of format 2; `to_xml` and `from_xml` are interchangeable with them.
+Source: Pacemaker's patchsets of format 2. `to_xml` and `from_xml` are compatible with them.
 """
 
 from __future__ import annotations
@@ -15,7 +15,10 @@ Attributes = tuple[tuple[str, str], ...]
 
 
 class Create(msgspec.Struct, frozen=True, tag=True):
-    """A new element or comment below `path`, at `position` among its final siblings."""
+    """A patch change that creates an element or comment under `path`.
+
+    `position` is its index among its siblings after the whole patch is applied.
+    """
 
     path: str
     position: int
@@ -23,7 +26,7 @@ class Create(msgspec.Struct, frozen=True, tag=True):
 
 
 class Modify(msgspec.Struct, frozen=True, tag=True):
-    """Other attributes for the element at `path`; `result` is all that it has afterwards, in order."""
+    """Changes the attributes of the element at `path`. `result` lists all resulting attributes in order."""
 
     path: str
     result: Attributes
@@ -32,14 +35,17 @@ class Modify(msgspec.Struct, frozen=True, tag=True):
 
 
 class Delete(msgspec.Struct, frozen=True, tag=True):
-    """The element at `path` goes; for a comment `position` tells which one, else it is -1."""
+    """A patch change that deletes the element or comment at `path`.
+
+    For a comment, `position` is its index among its siblings. For an element, `position` is -1.
+    """
 
     path: str
     position: int = -1
 
 
 class Move(msgspec.Struct, frozen=True, tag=True):
-    """The element at `path` stands at `position` among its siblings afterwards."""
+    """Moves the element at `path` to `position` among its siblings."""
 
     path: str
     position: int
@@ -64,7 +70,7 @@ class Patch(msgspec.Struct, frozen=True, tag=True):
 
     @property
     def size(self) -> int:
-        """Bytes of its changes, about: what applying it costs."""
+        """The approximate size of the changes in bytes, used to estimate the cost of applying them."""
         return sum(_size_of(change) for change in self.changes)
 
     def to_xml(self) -> bytes:
@@ -78,7 +84,7 @@ class Patch(msgspec.Struct, frozen=True, tag=True):
 
 
 def touches_configuration(change: Change) -> bool:
-    """Say whether a change concerns the configuration (as Pacemaker decides it)."""
+    """Return whether a change affects the configuration, by the same rule as in Pacemaker."""
     if isinstance(change, Create) and change.path == "/cib":
         return change.xml.startswith(b"<configuration")
     return change.path.startswith("/cib/configuration")
@@ -138,17 +144,17 @@ def read_fragment(xml: bytes) -> Element:
             assert parent is not None
             parent.remove(node)
             return node
-    raise PatchError("a created comment is not readable")
+    raise PatchError("the patch creates a comment that cannot be parsed")
 
 
 def _last_name(path: str) -> str:
-    # An id may hold a slash, a name may not: cut the ids first.
+    # Ids can contain slashes but tags cannot, so strip the id first.
     return path.split("[@id='")[-2].rsplit("/", 1)[-1] if path.endswith("']") else path.rsplit("/", 1)[-1]
 
 
 def _read_diff(diff: Element) -> Patch:
     if diff.tag != "diff":
-        raise InvalidRequestError(f"a patch is a <diff> element, this is <{diff.tag!s}>")
+        raise InvalidRequestError(f"a patch must be a <diff> element, not <{diff.tag!s}>")
     if diff.get("format", "1") != "2":
         raise InvalidRequestError(f"patch format '{diff.get('format', '1')}' is not supported, expected format 2")
     version = diff.find("version")
@@ -167,7 +173,9 @@ def _read_version(version: Element | None, name: str) -> CibVersion | None:
     try:
         return CibVersion(*(int(element.attrib[key]) for key in VERSION_ATTRIBUTES))
     except (KeyError, ValueError) as error:
-        raise InvalidRequestError(f"the patch's {name} version lacks one of its three numbers") from error
+        raise InvalidRequestError(
+            f"the patch's {name} version lacks one of its three numbers (admin_epoch, epoch, num_updates)"
+        ) from error
 
 
 def _read_change(change: Element) -> Change:
@@ -177,7 +185,7 @@ def _read_change(change: Element) -> Change:
     if operation == "create":
         for child in change:
             return Create(path, position, serialise(child))
-        raise PatchError(f"patch: create at {path} carries no element")
+        raise PatchError(f"patch: the create operation at {path} contains no element")
     if operation == "modify":
         return _read_modify(change, path)
     if operation == "delete":
@@ -192,7 +200,7 @@ def _read_position(change: Element) -> int:
     try:
         return int(text) if text is not None else -1
     except ValueError as error:
-        raise PatchError(f"patch: position '{text}' is no number") from error
+        raise PatchError(f"patch: position '{text}' is not a number") from error
 
 
 def _read_modify(change: Element, path: str) -> Modify:

@@ -1,11 +1,10 @@
-"""When a configuration change may be acknowledged: when it is on enough disks to survive.
+"""Decides when a configuration change is on enough disks to be acknowledged.
 
-With a majority of all votes in the view: when nodes with a majority of all votes, in the view or not, have it. Where
-the view has its quorum from two_node or from a node that started alone, or has none and the operator forced the write:
-when every member of the view has it. So is what the operator forces while too few nodes for a majority are there.
+Normally, nodes with a majority of all votes must store the change. Every member of the view must store it if quorum
+comes from two_node or from a node that started alone, or if the operator forces a write without a majority.
 
-While the list of votes itself changes by one node, a majority of the old list and one of the new one are both needed,
-so that no two majorities that share nobody can ever decide.
+While a voter is being added or removed, majorities of both the old and the new voter list are required. Two disjoint
+majorities can therefore never both acknowledge changes.
 """
 
 from __future__ import annotations
@@ -20,16 +19,20 @@ from cib.values.version import ConfigurationVersion
 
 
 class Pending(msgspec.Struct, frozen=True):
-    """A change that waits for disks."""
+    """A configuration change that is not yet on enough disks to be acknowledged."""
 
     settled: Settled
     version: ConfigurationVersion
     forced: bool
-    """The operator wanted it although the partition may not write configuration."""
+    """Whether the operator forced the write, which allows it without quorum."""
 
 
 class Acknowledgements:
-    """Which member has which configuration version on disk in one term of a DC, and what waits for that."""
+    """Tracks which configuration version each member has on disk, and which CIB writes must reach more disks before the
+    DC acknowledges them.
+
+    Each newly elected DC starts with a new instance.
+    """
 
     def __init__(self) -> None:
         self._kept: dict[str, ConfigurationVersion] = {}
@@ -38,59 +41,69 @@ class Acknowledgements:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether a write waits."""
+        """Whether any write awaits acknowledgement."""
         return bool(self._pending)
 
     @property
     def is_begun(self) -> bool:
-        """Whether any node has a version on disk for which a write waits."""
+        """Whether at least one node has written the oldest unacknowledged change to its disk."""
         oldest = min((pending.version for pending in self._pending), default=None)
         return oldest is not None and any(kept >= oldest for kept in self._kept.values())
 
     @property
-    def has_refusals(self) -> bool:
-        """Whether a member's disk refuses."""
+    def has_disk_failures(self) -> bool:
+        """Whether any member has reported a disk failure."""
         return bool(self._refused)
 
     def wait(self, settled: Settled, *, forced: bool) -> None:
-        """Acknowledge this write when its version is kept."""
+        """Queue a write for acknowledgement once its version is on enough disks."""
         if all(pending.settled.id != settled.id for pending in self._pending):
             self._pending.append(Pending(settled, settled.version.configuration, forced))
 
-    def kept(self, node: str, version: ConfigurationVersion) -> None:
-        """A node has this version, and so all before it, on disk."""
+    def record_stored(self, node: str, version: ConfigurationVersion) -> None:
+        """Record that a node has stored this version, which includes all earlier ones."""
         self._kept[node] = max(version, self._kept.get(node, version))
         self._refused.pop(node, None)
 
-    def forget_kept(self) -> None:
-        """The DC may write from now on: what was kept counts anew, once it is confirmed."""
+    def clear_stored(self) -> None:
+        """Discard the DC's record of which configuration version each node has on disk.
+
+        Call this when configuration changes become allowed, for example on gaining quorum. The DC then announces its
+        CIB again, and only the nodes' new replies count towards acknowledging a write.
+        """
         self._kept.clear()
 
-    def refused(self, node: str, reason: str) -> None:
-        """A node's disk refuses."""
+    def record_disk_failure(self, node: str, reason: str) -> None:
+        """Record that a node cannot write to its disk."""
         self._refused[node] = reason
 
     def holders(self, version: ConfigurationVersion) -> set[str]:
         """Return the nodes that have this version or a later one on disk."""
         return {node for node, kept in self._kept.items() if kept >= version}
 
-    def is_kept(self, version: ConfigurationVersion, role: RoleChanged, listed: Collection[str]) -> bool:
-        """Say whether enough nodes have it; `listed` are the votes by the document."""
-        return enough(self.holders(version), role, listed)
+    def is_durable(self, version: ConfigurationVersion, role: RoleChanged, listed: Collection[str]) -> bool:
+        """Return whether enough nodes have the version on disk.
+
+        `listed` names the voting nodes configured in the CIB.
+        """
+        return is_write_quorum(self.holders(version), role, listed)
 
     def obstacle(self, role: RoleChanged, listed: Collection[str]) -> str:
-        """Return why no change can be kept at present; empty when nothing stands against it."""
+        """Return the reason why too few nodes can store a change, or an empty string if enough can."""
         able = set(role.members) - set(self._refused)
-        if enough(able, role, listed):
+        if is_write_quorum(able, role, listed):
             return ""
         needed, among = _lacking(able, role, listed)
-        missing = [f"{node} ({self._refused.get(node, 'it is not in this partition')})" for node in among - able]
-        return f"{needed} of {', '.join(sorted(among))} must keep it, and these can't: {', '.join(sorted(missing))}"
+        missing = [f"{node} ({self._refused.get(node, 'not in this partition')})" for node in among - able]
+        return (
+            f"{needed} of the nodes {', '.join(sorted(among))} must store the change, but these cannot: "
+            f"{', '.join(sorted(missing))}"
+        )
 
-    def take_kept(self, role: RoleChanged, listed: Collection[str]) -> list[Pending]:
-        """Take out the changes that may be acknowledged, oldest first."""
-        # A partition that may not write must not promise that a change lasts, also not one that it got to know while it
-        # still might: only what was forced in it is answered in it.
+    def pop_durable(self, role: RoleChanged, listed: Collection[str]) -> list[Pending]:
+        """Remove and return the changes that can be acknowledged, oldest first."""
+        # A partition that may not write cannot guarantee durability, even for a change that it accepted earlier. It
+        # acknowledges only forced writes.
         answerable = [pending for pending in self._pending if pending.forced or role.config_writes]
         done = [pending for pending in answerable if self._is_answered(pending, role, listed)]
         self._pending = [pending for pending in self._pending if pending not in done]
@@ -98,29 +111,33 @@ class Acknowledgements:
 
     def _is_answered(self, pending: Pending, role: RoleChanged, listed: Collection[str]) -> bool:
         holders = self.holders(pending.version)
-        if enough(holders, role, listed):
+        if is_write_quorum(holders, role, listed):
             return True
-        # Too few can keep it, the operator wants it all the same: all who are there have it, and the answer says so.
+        # Without a majority, a forced write is acknowledged once all members have it. The reply states their number.
         return pending.forced and bool(self.obstacle(role, listed)) and holders >= set(role.members)
 
-    def take_all(self) -> list[Pending]:
-        """Take out everything that waits (it cannot be kept any more)."""
+    def pop_all(self) -> list[Pending]:
+        """Remove and return all unacknowledged configuration changes.
+
+        Call this when they can no longer be stored on enough nodes.
+        """
         pending, self._pending = self._pending, []
         return pending
 
 
-def enough(holders: set[str], role: RoleChanged, listed: Collection[str]) -> bool:
-    """Say whether a change that these nodes have on disk survives."""
+def is_write_quorum(holders: set[str], role: RoleChanged, listed: Collection[str]) -> bool:
+    """Return whether a change is durable once the nodes in `holders` have stored it."""
     if not role.majority:
         return holders >= set(role.members)
     return all(_majority(holders, votes) for votes in electorates(role.votes, listed))
 
 
 def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str]]:
-    """Return the sets of which a majority is needed each: the votes in force, and a list that differs by one node.
+    """Return one or two sets of nodes. A configuration change is durable once a majority of each set has stored it.
 
-    A list that differs by more is no step of a change (those go one node at a time), but a document that was made for
-    other nodes or is not filled in yet; then only the votes in force count.
+    The first set is `votes`, the nodes that have a quorum vote now. The second is `listed`, the voting nodes configured
+    in the CIB. It is included only if it differs from `votes` by exactly one node, because nodes are added and removed
+    one at a time. A larger difference means that the CIB's node list is incomplete or was written for other nodes.
     """
     in_force, wanted = set(votes), set(listed)
     if wanted and len(in_force ^ wanted) == 1:
@@ -129,7 +146,10 @@ def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str
 
 
 def _lacking(able: set[str], role: RoleChanged, listed: Collection[str]) -> tuple[int, set[str]]:
-    """Return how many of which nodes must keep a change that these can't keep alone."""
+    """Return the storage requirement that the nodes in `able` fail to meet.
+
+    The result (N, nodes) means that N of those nodes must write a configuration change to disk.
+    """
     if not role.majority:
         return len(role.members), set(role.members)
     among = next(votes for votes in electorates(role.votes, listed) if not _majority(able, votes))
@@ -141,10 +161,10 @@ def _majority(holders: set[str], votes: set[str]) -> bool:
 
 
 def vote_change_problem(before: Collection[str], after: Collection[str], votes: Collection[str]) -> str:
-    """Return why the list of nodes may not change like this; empty when it may.
+    """Return the reason why a change to the CIB's node list is not allowed, or an empty string.
 
-    Nodes that have a vote already may be entered freely; beyond that a change concerns one node, and the next one has
-    to wait until it is in force.
+    A change may give a quorum vote to, or take it from, only one node. It must take effect before the next such change.
+    Adding entries for nodes that already have a vote is not limited.
     """
     old, new, in_force = set(before), set(after), set(votes)
     if old == new:
@@ -152,4 +172,7 @@ def vote_change_problem(before: Collection[str], after: Collection[str], votes: 
     changed = sorted((new - in_force) | ((in_force & old) - new))
     if len(changed) <= 1:
         return ""
-    return f"votes change one node at a time, this changes {', '.join(changed)}"
+    return (
+        "only one voting node can be added or removed at a time, but this change affects "
+        f"{', '.join(changed)}. Add or remove the nodes in separate steps"
+    )

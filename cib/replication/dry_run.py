@@ -12,11 +12,11 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica_messages import Forward, Settled
 from cib.replication.acknowledgement import Acknowledgements
-from cib.replication.batch import Batch
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.replication.events import RoleChanged
-from cib.replication.history import HistoryPoint, WriteId
-from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.parts import ConfigurationParts
+from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.replication.version_history import HistoryPoint, WriteId
+from cib.replication.write_batch import Batch
 from cib.requests import Write
 
 
@@ -35,13 +35,16 @@ class WriteConditions(msgspec.Struct, frozen=True):
 def try_writes(
     conditions: WriteConditions, writes: Sequence[Write], user: str, validator: Validator
 ) -> tuple[Document, list[Settled]]:
-    """Return the resulting document and the outcome of each write. Raises CibError for the first rejected write."""
+    """Apply CIB writes as a dry run, and return the resulting CIB and the outcome of each write.
+
+    Raise `CibError` for the first write that is rejected.
+    """
     document, role = Document.from_bytes(conditions.document), conditions.role
-    holding = Holding(ConfigurationParts(document), conditions.point, validator)
+    holding = ReplicaState(ConfigurationParts(document), conditions.point, validator)
     settings = msgspec.structs.replace(conditions.settings, apart_from=sys.maxsize)
     disks = Acknowledgements()
     if conditions.disk_failure:
-        disks.refused(settings.node, conditions.disk_failure)
+        disks.record_disk_failure(settings.node, conditions.disk_failure)
 
     def obstacle() -> str:
         return disks.obstacle(role, voters(document))
@@ -50,8 +53,8 @@ def try_writes(
     for number, write in enumerate(writes):
         before = voters(document)
         batch = Batch(holding, role, obstacle, settings)
-        batch.carry_out(Forward(WriteId(settings.node, 0, number), 0, write.requests, user, force=write.force))
-        outcomes += [accepted.settled for accepted in batch.take()[0]]
+        batch.apply(Forward(WriteId(settings.node, 0, number), 0, write.requests, user, force=write.force))
+        outcomes += [accepted.settled for accepted in batch.pop_accepted()[0]]
         if (after := voters(document)) != before:
             role = msgspec.structs.replace(role, votes=after)
     return document, outcomes

@@ -1,4 +1,4 @@
-"""What a replica is told (events) and what it asks for (effects)."""
+"""The events that a CIB replica receives and the effects that it returns."""
 
 from __future__ import annotations
 
@@ -8,26 +8,30 @@ import msgspec
 
 from cib.patches.patch import Patch
 from cib.replica_messages import Outcome, ReplicaMessage, Settled
-from cib.replication.apart import ApartResult, ApartWork
-from cib.replication.history import HistoryPoint
+from cib.replication.background_validation import BackgroundResult, BackgroundWork
+from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 TIMER_PREFIX = "replica."
-"""Timers of these names belong to the replica: give their TimerFired back to it."""
+"""The prefix of the replica's timer names. Their `TimerFired` events must be routed to the replica."""
 
 # events
 
 
 class RoleChanged(msgspec.Struct, frozen=True, tag=True):
-    """Who sequences writes from now on.
+    """An event that notifies the CIB replica which node is now the DC. The DC decides the order of all CIB writes.
 
-    `role` none: nobody yet; writes wait. member: `dc` does. dc: this node does, from the document that it has now. The
-    controller becomes dc only when it has chosen the winning history among the points of all members that can answer,
-    and of nodes with a majority of the votes at least when it is to write configuration; it gives the winner's document
-    by `Adopt` first. Sent again, with the same view and round, when only quorum, votes or members changed.
+    With the role `none`, there is no DC and writes wait. With `member`, the replica receives updates from the node
+    `dc`. With `dc`, this node is the DC and starts from its current CIB.
+
+    Before the controller assigns the role `dc`, it must choose the authoritative CIB among all responsive members and
+    install it with an `Adopt` event. Configuration writes also require that these members have a majority of the votes.
+
+    The event is sent again when quorum, the voting nodes or the members change under the same DC. It then has the same
+    membership number and election round as before.
     """
 
     role: Literal["dc", "member", "none"]
@@ -40,63 +44,65 @@ class RoleChanged(msgspec.Struct, frozen=True, tag=True):
     """Names of all nodes that have a vote, in the view or not."""
     quorate: bool = False
     majority: bool = False
-    """Quorum is a majority of all votes; otherwise (two_node, alone) every member must keep a change."""
+    """Whether quorum rests on a majority of all votes.
+
+    Otherwise (two_node, started alone), every member must store a change.
+    """
     config_writes: bool = False
     """Whether configuration may be written without force."""
 
 
 class ClientWrite(msgspec.Struct, frozen=True, tag=True):
-    """Carry out these requests, all or none. Answered with one WriteDone of the same `id`."""
+    """Event: a client asks to apply these requests atomically. The reply is one `WriteDone` with the same id."""
 
     id: int
     requests: tuple[Request, ...]
     user: str = ""
-    """Whose access lists hold, as `cib.access.lists.Subject` writes it."""
+    """The user whose ACLs apply, in the string form of `cib.access.acls.Subject`."""
     client: str = ""
-    """Name of the program, for the record in the document."""
+    """The client program's name, recorded as `update-client`."""
     force: bool = False
     written_at: int = 0
-    """Wall clock seconds, for the record in the document; 0: not recorded."""
+    """The Unix time to record as `cib-last-written`, or 0 to record none."""
     at_once: bool = False
-    """Carried out within the event that brings it to the DC, whatever it costs; for writes that must not outlive the
-    DC's term."""
+    """Whether the DC must apply the write immediately, regardless of cost, so that it cannot outlive the term."""
 
 
 class MessageFrom(msgspec.Struct, frozen=True, tag=True):
-    """Another member's replica said something, in the present view."""
+    """Event: a message arrived from the CIB replica of another node in the current membership."""
 
     sender: str
     message: ReplicaMessage
 
 
 class Persisted(msgspec.Struct, frozen=True, tag=True):
-    """What Persist with this token asked for is on disk."""
+    """Event: a configuration version is now on disk. `token` identifies the `Persist` request that completed."""
 
     token: int
 
 
 class PersistFailed(msgspec.Struct, frozen=True, tag=True):
-    """The disk refused; the replica goes on from memory and tries again later."""
+    """Event: a disk write failed. The replica continues from memory and retries later."""
 
     token: int
     reason: str
 
 
 class Adopt(msgspec.Struct, frozen=True, tag=True):
-    """Nodes met and this document's history won (see `cib.replication.history.choose`): take it, keep ours aside if it
-    parted.
+    """An event that makes the replica replace its CIB with the one that was chosen when the nodes joined the DC.
 
-    Answered with AdoptionEnded, unless RoleChanged comes before.
+    If the local CIB has changes that the new one lacks, it is saved for the administrator to review. The replica
+    replies with `AdoptionEnded`, unless it receives `RoleChanged` first. See also
+    `cib.replication.version_history.choose`.
     """
 
     document: bytes
     point: HistoryPoint
     settled: tuple[Settled, ...] | None = None
-    """`Replica.settled` of the node that it comes from: without it a write that a client's node sends again after a
-    change of the DC could be carried out twice."""
+    """The source node's `Replica.settled`. Without it, a write resent to the new DC could be applied twice."""
 
 
-Event = RoleChanged | ClientWrite | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired | ApartResult
+Event = RoleChanged | ClientWrite | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired | BackgroundResult
 
 StoreEvent = Persisted | PersistFailed
 
@@ -104,29 +110,32 @@ StoreEvent = Persisted | PersistFailed
 
 
 class SendTo(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members (never to ourselves)."""
+    """Asks the I/O layer to send a replication message to other members. This node is never a recipient."""
 
     members: tuple[str, ...]
     message: ReplicaMessage
 
 
 class Persist(msgspec.Struct, frozen=True, tag=True):
-    """Keep this configuration version; answered with Persisted or PersistFailed.
+    """Asks the I/O layer to write a configuration version to disk. The reply is `Persisted` or `PersistFailed`.
 
-    At most one is under way: what came meanwhile is kept together by the next one. `patch` leads from the version that
-    the last successful Persist had; None when that cannot be said.
+    Only one disk write runs at a time, and the next write covers all changes made meanwhile. `patch` is the difference
+    from the last stored version, or None if that is unknown.
     """
 
     token: int
     document: bytes
-    """The content of cib.xml, in one line; whoever writes that file lays it out (`cib.document`)."""
+    """The content of cib.xml on one line. The store indents it when it writes the file."""
     point: HistoryPoint
-    """The content of the sidecar."""
+    """The history to store in cib.history."""
     patch: Patch | None = None
 
 
 class Diverged(msgspec.Struct, frozen=True, tag=True):
-    """This document lost and is to be kept aside, where people can list, compare and restore it."""
+    """Asks the I/O layer to save a CIB that conflicts with the cluster's CIB.
+
+    Administrators can list, compare and restore the saved copies.
+    """
 
     document: bytes
     point: HistoryPoint
@@ -134,33 +143,39 @@ class Diverged(msgspec.Struct, frozen=True, tag=True):
 
 
 class WriteDone(msgspec.Struct, frozen=True, tag=True):
-    """The client's write ended."""
+    """Asks the I/O layer to send the result of a CIB write to the client that requested the write."""
 
     id: int
     outcome: Outcome
 
 
 class Changed(msgspec.Struct, frozen=True, tag=True):
-    """The document was changed by this patch."""
+    """Notifies the controller that a patch has changed the local CIB."""
 
     patch: Patch
     version: CibVersion
 
 
 class Adopted(msgspec.Struct, frozen=True, tag=True):
-    """The document was replaced as a whole."""
+    """Notifies the controller that the local CIB was replaced as a whole."""
 
     version: CibVersion
 
 
 class AdoptionEnded(msgspec.Struct, frozen=True, tag=True):
-    """What Adopt brought is this node's document now; or not, when it cannot be read."""
+    """Notifies the controller that the CIB replacement requested with `Adopt` has finished.
+
+    `ok` is false if the new CIB could not be parsed.
+    """
 
     ok: bool
 
 
 class InStep(msgspec.Struct, frozen=True, tag=True):
-    """This member's document is the DC's, as announced for this view and round."""
+    """Notifies the controller that the local CIB is now synchronised with the DC's.
+
+    The membership view and election round identify that DC.
+    """
 
     view: int
     round: int
@@ -168,10 +183,11 @@ class InStep(msgspec.Struct, frozen=True, tag=True):
 
 
 class Committed(msgspec.Struct, frozen=True, tag=True):
-    """At the DC, where configuration may be written: this configuration version, and all before it, are kept on enough
-    disks to survive.
+    """Notifies the controller that this configuration version and all earlier ones are on enough disks to be durable.
 
-    Whatever must not be undone by a crash (a node's new vote above all) is acted on now, not at Changed.
+    It is sent only on the DC, and only while configuration changes are allowed. Changes that a crash must not undo,
+    such as giving a new node a quorum vote, take effect only after this notification. The earlier `Changed`
+    notification is not sufficient.
     """
 
     version: ConfigurationVersion
@@ -187,7 +203,7 @@ Effect = (
     | AdoptionEnded
     | InStep
     | Committed
-    | ApartWork
+    | BackgroundWork
     | SetTimer
     | CancelTimer
     | Note

@@ -1,8 +1,8 @@
-"""The versions of the grammar."""
+"""The known versions of the CIB schema."""
 
 from __future__ import annotations
 
-from ipc.digits import is_number
+from ipc.text.integer_parsing import is_number
 
 Version = tuple[int, int]
 
@@ -13,9 +13,9 @@ VERSIONS = (
     "4.0",
 )
 # fmt: on
-"""The grammar's versions that Pacemaker has had, oldest first."""
+"""Pacemaker's schema versions, oldest first."""
 NONE = "none"
-"""The claim of a document that no version is asked about."""
+"""The value of `validate-with` that disables validation."""
 
 _NAMES = (*(f"pacemaker-{version}" for version in VERSIONS), NONE)
 _LAST: Version = (99, 0)
@@ -28,14 +28,15 @@ def schema_names() -> tuple[str, ...]:
 
 
 def version_of(claim: str) -> Version:
-    """Return the version that `validate-with` names; the latest where that is no number."""
+    """Parse a `validate-with` value. A value without a version number is treated as the newest."""
     major, _, minor = claim.removeprefix("pacemaker-").partition(".")
     return (int(major), int(minor)) if is_number(major) and is_number(minor) else _LAST
 
 
-def is_former(claim: str) -> bool:
-    """Say whether documents of this version may have options that got other names or places since.
+def is_legacy_schema(claim: str) -> bool:
+    """Return whether a CIB schema version is older than 3.0.
 
-    Nothing but an upgrade knows those. What has changed with later versions, the policy engine knows in both forms.
+    Such a CIB must be upgraded before the scheduler reads it, because 3.0 renamed or moved some options. The scheduler
+    reads schema 3.0 and later without an upgrade.
     """
     return version_of(claim) < _PRESENT_FROM

@@ -1,11 +1,10 @@
-"""How much work an XPath expression can be at the most, told from its text: libxml2 has no limit of its own.
+"""Estimates the worst-case cost of an XPath expression from its text, because libxml2 imposes no limit.
 
-An expression is read once from left to right, and for each part of it is known how often it is evaluated and how many
-elements that can find. `//*[count(//*)>1]` looks at all elements for each of all elements, and `//a[@id='x']` at each
-of them a few times: the first grows with the square of the document, the second in proportion to it.
+One pass over the expression tracks how often each part is evaluated and how many elements it can match. For example,
+`//*[count(//*)>1]` is quadratic in the document's size, while `//a[@id='x']` is linear.
 
-The bounds go by how libxml2 evaluates: one step after the other, each for all that the step before it found; where two
-of these may find the same element, every new one is compared with those that are there.
+The bounds follow libxml2's evaluation: each step runs for every result of the previous step. If results can overlap,
+each new element is compared with all earlier ones to remove duplicates.
 """
 
 from __future__ import annotations
@@ -20,23 +19,23 @@ from cib.values.section_names import SECTIONS
 from ipc import exit_codes
 
 EXPRESSION_MAX = 4096
-"""Longer expressions are not read here."""
+"""Longer expressions are treated as costly without being parsed."""
 DEPTH = 8
-"""So many elements are around another one on average. Only who writes the CIB could make them more."""
+"""The assumed average number of ancestors of an element. Only a user with write access could increase it."""
 SINGLE = frozenset({"cib", "configuration", *SECTIONS})
-"""There is one element of each of these names."""
+"""Tags that occur only once in a CIB."""
 IDENTITIES = frozenset({"id", "uname"})
-"""What one element has for itself; in the status it may be a small part of that of each node."""
+"""Attributes that identify one element, or at most a small part of each node's status."""
 PER_ELEMENT_MAX = 60.0
-"""Units of work for each element of a document of any size: a look at it is one, and takes some 30 ns."""
+"""The work allowed per element in a document of any size. One unit is one element visit, about 30 ns."""
 UNITS_MAX = 600_000.0
-"""Units of work in a document where it may be more for each element: 20 ms."""
+"""The total work allowed (20 ms) for an expression that exceeds the per-element limit."""
 _LARGE = 1e7
 _SHOWN = 200
 _COPIED = 10.0
-"""Units that it takes to copy an element and to write it as text."""
+"""The cost of copying and serialising one element."""
 _COMPARED = 1 / 60
-"""Units that it takes to compare an element with another that was found."""
+"""The cost of comparing two matched elements."""
 
 _NODE_TYPES = frozenset({"comment", "text", "node", "processing-instruction"})
 _ON_STRINGS = frozenset({"string", "concat", "starts-with", "contains", "substring-before", "substring-after",
@@ -46,41 +45,46 @@ _CHEAP = frozenset({"last", "position", "count", "local-name", "namespace-uri", 
                     "floor", "ceiling", "round"})  # fmt: skip
 
 
-class _Found(NamedTuple):
-    """What a part of the expression finds, in all its evaluations together."""
+class _NodeSetEstimate(NamedTuple):
+    """Upper bounds on the number of XML nodes that an XPath subexpression matches, over all its evaluations."""
 
     times: float
-    """How often it is evaluated."""
+    """The number of evaluations."""
     total: float
-    """How many elements all evaluations find."""
+    """The total number of elements matched in all evaluations."""
     repeated: float
-    """In how many evaluations one element can be found."""
+    """The number of evaluations that can match the same element."""
     size: float
-    """How many elements one evaluation can find."""
+    """The number of elements that one evaluation can match."""
     attributes: bool = False
     nested: bool = False
-    """Whether there may be elements among them that are in others of them."""
+    """Whether some matches can be descendants of other matches."""
 
 
 class CostlyExpression(CibError):
-    """The expression could keep its evaluator busy for long."""
+    """An XPath expression was rejected because its evaluation could take too long."""
 
     rc = exit_codes.TIMEOUT
 
     def __init__(self, expression: str) -> None:
         shown = expression if len(expression) <= _SHOWN else f"{expression[:_SHOWN]}…"
         super().__init__(
-            f"the XPath {shown} could take too long: what it looks at grows faster than the CIB",
-            ("say more directly what is meant, or let a query with --node-path tell what it is first",),
+            f"the XPath {shown} could take too long to evaluate on a large CIB",
+            (
+                "use a more specific XPath, or first find the exact path with: cibadmin --query --node-path "
+                "--xpath XPATH",
+            ),
         )
 
 
 def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = False) -> bool:
-    """Whether it may take more than a time in proportion to the document, and more than a short one in a document of
-    so many elements. What is not understood here counts as costly.
+    """Return whether an XPath expression is too expensive to evaluate.
 
-    `answered`: what is found is also written as an answer, in which an element stands once more for each one around it
-    that is found, too.
+    An expression is accepted if its estimated cost per element is within PER_ELEMENT_MAX, or if its total cost for this
+    document is within UNITS_MAX. It is rejected if the cost cannot be estimated.
+
+    Set `answered` to include the cost of serialising the matches. A match inside another match is serialised more than
+    once.
     """
     if not expression:
         return False
@@ -94,37 +98,37 @@ def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = 
 
 
 class CostGuard:
-    """Whether this process refuses costly expressions wherever one is evaluated: others wait for its event loop."""
+    """A process-wide switch that rejects costly XPath expressions, for daemons whose event loop must not block."""
 
     on = False
 
 
 @lru_cache(1024)
 def work(expression: str, elements: float, answered: bool = False) -> float:
-    """Return the most units of work that it can take among so many elements. Raises `NotEstimated`."""
+    """Return the worst-case cost of an XPath in a document with this many elements, or raise `NotEstimated`."""
     if len(expression) > EXPRESSION_MAX:
-        raise NotEstimated(f"an expression of {len(expression)} characters")
-    reader = _Reader(expression, elements)
+        raise NotEstimated(f"the expression is too long ({len(expression)} characters)")
+    reader = _Estimator(expression, elements)
     try:
         found = reader.expression(1.0, 1.0)
     except RecursionError:
-        raise NotEstimated("too many parts inside each other") from None
+        raise NotEstimated("the expression is nested too deeply") from None
     reader.expect(END)
     copied = found is not None and answered and found.nested
     return reader.work + (elements * DEPTH * _COPIED if copied else 0)
 
 
-class _Reader:
-    """Reads an expression and adds up what its parts take."""
+class _Estimator:
+    """Parses an XPath expression and sums the cost of its parts."""
 
     def __init__(self, expression: str, elements: float) -> None:
         self.work = 0.0
         self._elements = elements
         self._length = 1 + len(expression) / 64
-        self._tokens = words_of(expression)
+        self._tokens = tokenise(expression)
         self._at = 0
 
-    # --- words
+    # --- tokens
 
     def _next(self) -> str:
         return self._tokens[self._at][1]
@@ -132,32 +136,34 @@ class _Reader:
     def _kind(self) -> str:
         return self._tokens[self._at][0]
 
-    def _take(self) -> str:
+    def _consume(self) -> str:
         word = self._next()
         self._at += 1
         return word
 
     def _skip(self, *words: str) -> str:
-        """Take the next word if it is one of these; empty otherwise."""
-        return self._take() if self._kind() == "sign" and self._next() in words else ""
+        """Consume and return the next token if it is one of `words`. Otherwise return an empty string."""
+        return self._consume() if self._kind() == "sign" and self._next() in words else ""
 
     def expect(self, word: str) -> None:
-        """Take this word. Raises `NotEstimated` where there is another one."""
+        """Consume the given token. Raise `NotEstimated` if the next token differs."""
         if self._next() != word or self._kind() == "literal":
-            raise NotEstimated(f"'{self._next()}' where '{word}' is expected")
+            raise NotEstimated(f"expected '{word}', found '{self._next()}'")
         self._at += 1
 
     # --- expressions
 
-    def expression(self, times: float, repeated: float) -> _Found | None:
-        """Read operands and operators; what is found where it is only one operand that finds elements.
+    def expression(self, times: float, repeated: float) -> _NodeSetEstimate | None:
+        """Parse the next XPath subexpression and add its cost to the running total.
 
-        `times`: how often it is evaluated; `repeated`: how often for the same element.
+        Return an estimate of the number of matches, or None if the subexpression is not a single XPath node set. A
+        subexpression inside a predicate is evaluated many times: `times` is the total number of evaluations, and
+        `repeated` is the number for any one element.
         """
         before = self._operand(times, repeated)
         alone = True
         while self._kind() == "operator":
-            comparison = self._take() in COMPARISONS
+            comparison = self._consume() in COMPARISONS
             operand = self._operand(times, repeated)
             self.work += times
             if comparison and before is not None and operand is not None:
@@ -168,22 +174,22 @@ class _Reader:
             before, alone = operand, False
         return before if alone else None
 
-    def _operand(self, times: float, repeated: float) -> _Found | None:
+    def _operand(self, times: float, repeated: float) -> _NodeSetEstimate | None:
         while self._kind() == "operator" and self._next() == "-":
-            self._take()
+            self._consume()
         found = self._path(times, repeated)
         while self._skip("|"):
             other = self._path(times, repeated)
             if found is None or other is None:
-                raise NotEstimated("'|' with something that finds no elements")
+                raise NotEstimated("the operands of '|' must be node sets")
             size = found.size + other.size
             self.work += (found.total + other.total) * size * _COMPARED
             repeated_in_both, nested = found.repeated + other.repeated, found.nested or other.nested
-            found = _Found(times, found.total + other.total, repeated_in_both, size, nested=nested)
+            found = _NodeSetEstimate(times, found.total + other.total, repeated_in_both, size, nested=nested)
         return found
 
-    def _as_text(self, found: _Found) -> None:
-        """The text of an element is looked for in all that it contains."""
+    def _as_text(self, found: _NodeSetEstimate) -> None:
+        """Add the cost of converting matched elements to strings. XPath visits all their descendants to do that."""
         if found.attributes:
             self.work += found.total * self._length
         else:
@@ -191,11 +197,11 @@ class _Reader:
 
     # --- paths
 
-    def _path(self, times: float, repeated: float) -> _Found | None:
-        start = _Found(times, times, repeated, 1.0)
+    def _path(self, times: float, repeated: float) -> _NodeSetEstimate | None:
+        start = _NodeSetEstimate(times, times, repeated, 1.0)
         root = self._skip("/", "//")
         if root:
-            found = _Found(times, times, times, 1.0)
+            found = _NodeSetEstimate(times, times, times, 1.0)
             if root == "/" and not self._begins_step():
                 return found
             return self._steps(self._everything_in(found) if root == "//" else found)
@@ -204,11 +210,11 @@ class _Reader:
         value = self._value(times, repeated)
         while self._next() == "[" and self._kind() == "sign":
             if value is None:
-                raise NotEstimated("a condition for something that finds no elements")
+                raise NotEstimated("a predicate requires a node set")
             self._condition(value.total, value.repeated)
         if separator := self._skip("/", "//"):
             if value is None:
-                raise NotEstimated("a path from something that finds no elements")
+                raise NotEstimated("a path must start from a node set")
             return self._steps(self._everything_in(value) if separator == "//" else value)
         return value
 
@@ -218,25 +224,25 @@ class _Reader:
         following = self._tokens[min(self._at + 1, len(self._tokens) - 1)][1]
         return self._kind() == "name" and (following != "(" or self._next() in _NODE_TYPES)
 
-    def _steps(self, found: _Found) -> _Found:
+    def _steps(self, found: _NodeSetEstimate) -> _NodeSetEstimate:
         found = self._step(found)
         while separator := self._skip("/", "//"):
             found = self._step(self._everything_in(found) if separator == "//" else found)
         self.work += found.total
         return found
 
-    def _step(self, found: _Found) -> _Found:
+    def _step(self, found: _NodeSetEstimate) -> _NodeSetEstimate:
         if short := self._skip(".", ".."):
             return found if short == "." else self._along("parent", found)[0]._replace(nested=True)
         axis = "attribute" if self._skip("@") else "child"
-        name = self._take() if self._next() == "*" or self._kind() == "name" else ""
+        name = self._consume() if self._next() == "*" or self._kind() == "name" else ""
         if axis == "child" and self._skip("::"):
-            axis, name = name, self._take()
+            axis, name = name, self._consume()
         if not name:
-            raise NotEstimated(f"'{self._next()}' where a step is expected")
+            raise NotEstimated(f"expected a location step, found '{self._next()}'")
         if self._skip("("):
             if self._kind() == "literal":
-                self._take()
+                self._consume()
             self.expect(")")
         result, looked_at, repeated = self._along(axis, found)
         anything = name in ("*", "node") and not result.attributes
@@ -245,21 +251,26 @@ class _Reader:
         while self._next() == "[" and self._kind() == "sign":
             single = single or self._names_one()
             self._condition(looked_at, repeated)
-        return _Found(result.times, min(result.total, result.times), result.repeated, 1.0) if single else result
+        return (
+            _NodeSetEstimate(result.times, min(result.total, result.times), result.repeated, 1.0) if single else result
+        )
 
     def _names_one(self) -> bool:
-        """Whether the condition that follows is `[@id='…']`."""
+        """Return whether the next predicate has the form `[@id='…']` or `[@uname='…']`."""
         words = self._tokens[self._at : self._at + 6]
         literal = [kind for kind, _ in words][4:5] == ["literal"]
         return literal and [word for _, word in (*words[:4], *words[5:])] in [
             ["[", "@", name, "=", "]"] for name in IDENTITIES
         ]
 
-    def _everything_in(self, found: _Found) -> _Found:
+    def _everything_in(self, found: _NodeSetEstimate) -> _NodeSetEstimate:
         return self._along("descendant-or-self", found)[0]._replace(nested=True)
 
-    def _along(self, axis: str, found: _Found) -> tuple[_Found, float, float]:
-        """Take a step; also how many elements are looked at, and how often one of them."""
+    def _along(self, axis: str, found: _NodeSetEstimate) -> tuple[_NodeSetEstimate, float, float]:
+        """Estimate one XPath step along an axis such as `child` or `descendant`.
+
+        Return the estimated matches, the total number of element visits, and the number of visits per element.
+        """
         times, total, repeated, size = found[:4]
         n = self._elements
         several = size > 1
@@ -267,27 +278,27 @@ class _Reader:
         match axis:
             case "child":
                 looked_at = min(n * repeated, total * n)
-                result = _Found(times, looked_at, repeated, n)
+                result = _NodeSetEstimate(times, looked_at, repeated, n)
             case "attribute" | "namespace":
-                result = _Found(times, total, repeated, size, attributes=True)
+                result = _NodeSetEstimate(times, total, repeated, size, attributes=True)
             case "self":
                 result = found
             case "parent":
                 again = min(total, repeated * n)
-                result = _Found(times, total, min(times, again), size)
+                result = _NodeSetEstimate(times, total, min(times, again), size)
             case "descendant" | "descendant-or-self":
                 again = min(total, repeated * DEPTH)
                 looked_at = n * again
                 each = min(times, again)
-                result = _Found(times, n * each, each, n)
+                result = _NodeSetEstimate(times, n * each, each, n)
             case "ancestor" | "ancestor-or-self":
                 looked_at, again = total * DEPTH, min(total, repeated * n)
-                result = _Found(times, looked_at, min(times, again), n if several else DEPTH)
+                result = _NodeSetEstimate(times, looked_at, min(times, again), n if several else DEPTH)
             case "following" | "preceding" | "following-sibling" | "preceding-sibling":
                 looked_at, again = total * n, total
-                result = _Found(times, min(looked_at, times * n), min(times, total), n)
+                result = _NodeSetEstimate(times, min(looked_at, times * n), min(times, total), n)
             case _:
-                raise NotEstimated(f"the axis '{axis}'")
+                raise NotEstimated(f"unknown axis '{axis}'")
         self.work += looked_at
         if several and axis not in ("child", "attribute", "self"):
             self.work += looked_at * result.size * _COMPARED
@@ -301,8 +312,8 @@ class _Reader:
 
     # --- values
 
-    def _value(self, times: float, repeated: float) -> _Found | None:
-        kind, word = self._kind(), self._take()
+    def _value(self, times: float, repeated: float) -> _NodeSetEstimate | None:
+        kind, word = self._kind(), self._consume()
         if kind in ("literal", "number"):
             return None
         if kind == "sign" and word == "(":
@@ -319,16 +330,16 @@ class _Reader:
             if self._next() != ")":
                 self.expect(",")
         match word:
-            case "translate":  # looks for each letter in all of another text
+            case "translate":  # It searches a second string for each character.
                 self.work += times * self._length * 16
             case "id":
-                return _Found(times, times, times, 1.0)
+                return _NodeSetEstimate(times, times, times, 1.0)
             case _:
                 self.work += times * (1 if word in _CHEAP else self._length)
         return None
 
 
-# The words of an XPath 1.0 expression.
+# The XPath 1.0 tokeniser
 
 
 _TOKEN = re.compile(
@@ -341,21 +352,21 @@ END = ""
 _OPERATORS = frozenset({"or", "and", "=", "!=", "<", ">", "<=", ">=", "+", "-", "*", "div", "mod"})
 COMPARISONS = frozenset({"=", "!=", "<", ">", "<=", ">="})
 _BEFORE_OPERANDS = _OPERATORS | {END, "::", "(", "[", ",", "/", "//", "|", "@", "$"}
-"""After these `*` and the names of operators are names of elements."""
+"""After these tokens, `*` and operator names are element names."""
 _SIGNS = COMPARISONS | {"+", "-"}
 
 
 def shape_of(expression: str) -> str:
-    """The expression without what its short texts say: what tools ask again and again differs in names and ids only."""
+    """Blank the short string literals of an XPath, so that queries that differ only in ids share a cached estimate."""
     return _LITERAL.sub(lambda literal: "''" if len(literal[0]) <= _SHORT else literal[0], expression)
 
 
 class NotEstimated(ValueError):
-    """The expression is wrong, or has something that is not known here."""
+    """The XPath is malformed or uses a feature whose cost cannot be estimated."""
 
 
-def words_of(expression: str) -> list[tuple[str, str]]:
-    """Kind and text of each word, and the end."""
+def tokenise(expression: str) -> list[tuple[str, str]]:
+    """Split an XPath into (kind, text) tokens, followed by an end token."""
     found: list[tuple[str, str]] = []
     at, before = 0, END
     while expression[at:].strip():

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from cib.values.attribute_names import (
-    VERSION_ATTRIBUTES as VERSION_ATTRIBUTES,  # a part of this module for who loads it
+    VERSION_ATTRIBUTES as VERSION_ATTRIBUTES,  # Re-exported.
 )
 
 
 class ConfigurationVersion(NamedTuple):
-    """The part of a version that counts changes of the configuration only."""
+    """The `admin_epoch` and `epoch` of a CIB version. Status updates do not change them."""
 
     admin_epoch: int
     epoch: int
@@ -21,9 +21,9 @@ class ConfigurationVersion(NamedTuple):
 
 
 class CibVersion(NamedTuple):
-    """A version triple; a later document compares greater.
+    """A CIB version (`admin_epoch`, `epoch`, `num_updates`).
 
-    Source: Pacemaker Explained, "CIB properties".
+    A newer version compares greater. Source: Pacemaker Explained, "CIB properties".
     """
 
     admin_epoch: int
@@ -32,12 +32,12 @@ class CibVersion(NamedTuple):
 
     @classmethod
     def of(cls, attributes: Mapping[str, str]) -> CibVersion:
-        """Read the triple from the attributes of a `cib` element; what is missing or no number counts 0."""
+        """Read the version from the attributes of a `cib` element. Missing or non-numeric components are 0."""
         return cls(*(_number(attributes.get(name)) for name in VERSION_ATTRIBUTES))
 
     @property
     def configuration(self) -> ConfigurationVersion:
-        """The version without the count of status changes."""
+        """The CIB version without `num_updates`, which counts status changes."""
         return ConfigurationVersion(self.admin_epoch, self.epoch)
 
     def __str__(self) -> str:

@@ -1,6 +1,6 @@
-"""What the log of the node says of orders: one line before, one after.
+"""Audit log records for console actions: one before each action and one after it.
 
-The controller's log has each single change with the same user, whatever becomes of this process.
+The controller also logs each change with its user, even if this process dies.
 """
 
 from __future__ import annotations
@@ -10,50 +10,55 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from console.actions.jobs import DONE, Job
-from crmd.asker import one_line
-from ipc.note import Note, render
+from console.actions.job_records import DONE, Job
+from crmd.request_origin import one_line
+from ipc.log.record import Note, render
 
 EVENT = "console.did"
 _TEXT_MAX = 500
-Say = Callable[[Note], None]
+AuditLogger = Callable[[Note], None]
 
 
-class OrderGiver(Struct, frozen=True):
-    """Who gives an order. `address`: of his browser; `session`: of his login."""
+class Requester(Struct, frozen=True):
+    """The user who requested an action, with the client address and session ID."""
 
     user: str
     address: str = ""
     session: str = ""
 
 
-def begun(job: Job, asker: OrderGiver) -> Note:
-    """Before anything is done."""
-    return _note(job, asker, f"{_name(asker)} orders: {job.title}", "begun")
+def start_record(job: Job, asker: Requester) -> Note:
+    """Return the audit record for the start of a job."""
+    return _note(job, asker, f"{_name(asker)} requested: {job.title}", "begun")
 
 
-def ended(job: Job, asker: OrderGiver) -> Note:
-    """What came of it."""
+def end_record(job: Job, asker: Requester) -> Note:
+    """Return the audit record for the end of a job. The values of the `outcome` field are a released format."""
     if job.state == DONE:
-        return _note(job, asker, f"done for {_name(asker)}: {job.title}", "done")
+        return _note(job, asker, f"Completed for {_name(asker)}: {job.title}", "done")
     outcome = "written, and did not come to it" if job.written else "not done"
     if not job.is_known:
         outcome = "not known"
     why = f": {job.told[-1]}" if job.told else ""
-    return _note(job, asker, f"{job.title}, ordered by {_name(asker)}: {outcome}{why}", outcome)
+    return _note(
+        job,
+        asker,
+        f"'{job.title}', requested by {_name(asker)}, {'failed' if job.is_known else 'has an unknown result'}{why}",
+        outcome,
+    )
 
 
 def to_the_journal(note: Note) -> None:
-    """What this process writes to its standard error is there."""
+    """Write a log record to standard error, which systemd sends to the journal."""
     sys.stderr.write(f"{render(note)}\n")
     sys.stderr.flush()
 
 
-def _name(asker: OrderGiver) -> str:
-    return asker.user or "somebody"
+def _name(asker: Requester) -> str:
+    return asker.user or "unknown user"
 
 
-def _note(job: Job, asker: OrderGiver, text: str, outcome: str) -> Note:
+def _note(job: Job, asker: Requester, text: str, outcome: str) -> Note:
     known = {"user": asker.user, "address": asker.address, "session": asker.session, "command": job.command}
     fields = {name: value for name, value in known.items() if value}
     return Note(

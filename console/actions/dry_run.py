@@ -1,4 +1,4 @@
-"""A copy of a document on which an order is tried."""
+"""An in-memory copy of the CIB for dry runs of actions."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from cib.requests import Request, Write
 from cib.schema import validate
 from crmd.client import Client
 from ipc import exit_codes
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 
 
 class MemoryBackend(Backend):
-    """A backend in memory."""
+    """A backend that applies requests to an in-memory copy of the CIB."""
 
     name = "a copy"
     live = False
@@ -26,11 +26,9 @@ class MemoryBackend(Backend):
         """The changes of the configuration so far, for the controller to check."""
 
     def read(self) -> bytes:
-        """See `Backend`."""
         return self.document.to_compact_bytes()
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """See `Backend`."""
         before = self.document.version.configuration
         try:
             results = apply_requests(self.document, requests, validator=validate).results
@@ -41,9 +39,12 @@ class MemoryBackend(Backend):
         return results
 
     def put(self, document: Document) -> None:
-        """Let it be another one, whatever led there."""
+        """Replace the whole in-memory CIB.
+
+        The replacement is not added to the list of writes that the dry run collects.
+        """
         self.document = document
 
     def client(self) -> Client:
-        """There is none."""
-        raise BackendError(exit_codes.DISCONNECT, "this can't be tried without the running cluster")
+        """Raise BackendError, because an in-memory copy of the CIB has no cluster connection."""
+        raise BackendError(exit_codes.DISCONNECT, "this action cannot be previewed without a running cluster")

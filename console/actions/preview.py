@@ -1,4 +1,4 @@
-"""What an order would lead to, before anybody agrees to it: it is tried on a copy, and the policy engine is asked."""
+"""Predicts the effects of an action by applying it to a copy of the CIB and running the scheduler."""
 
 from __future__ import annotations
 
@@ -9,108 +9,109 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
+from console.actions.catalogue import command_of, danger_warning, title_of
+from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import Order, OrderKind, rehearse
-from console.actions.of_nodes import FENCING_ACTIONS
-from console.actions.orders import command_of, damage_of, title_of
-from console.picture import Picture
+from console.actions.node_actions import FENCING_ACTIONS
+from console.cluster_snapshot import Snapshot
 from ipc import exit_codes
-from manage.comparison import differences
+from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
-from manage.configuration.removed_while_running import fate_of, not_configured
+from manage.configuration.running_resource_removal import not_configured, predict_removal
 from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.simulation.plans import PlannedStep
-from manage.simulation.status_copy import StatusCopy
+from manage.simulation.editable_status import StatusCopy
+from manage.simulation.transition_steps import PlannedStep
 from manage.simulation.unfenceable_nodes import out_of_reach
-from pengine.collector import paused_collector
+from manage.text_diff import differences
+from pengine.gc_pause import paused_gc
 
 NAMELESS = "cluster"
-"""What is typed for a cluster that has no name."""
+"""The confirmation text for a cluster that has no name."""
 
 
 class Preview(Struct, frozen=True):
-    """What follows from an order."""
+    """The predicted effects of an action."""
 
     order: Order
     title: str
-    """What it is about, in words."""
     command: str
-    """The line that does the same in a shell; empty where no single one does."""
+    """The equivalent shell command. Empty if there is no single command."""
     interrupts: tuple[str, ...]
-    """What would not be interrupted without it, in sentences."""
+    """The service interruptions that the action causes."""
     will: tuple[str, ...]
-    """What else the cluster would do on account of it, as `start web on n2`."""
+    """Other steps that the action causes, such as `start web on n2`."""
     no_longer: tuple[str, ...]
-    """What it would do now, and then not."""
+    """Currently planned steps that the action cancels."""
     notes: tuple[str, ...]
-    """What else there is to know."""
     changes: tuple[str, ...]
-    """The lines of the configuration that differ; secrets are masked."""
+    """The configuration diff, with secrets masked."""
     damage: str = ""
-    """What a mistake does. Where it does any, who agrees types `confirm`, and has logged in lately."""
+    """The warning for a dangerous action. If it is set, the user must type `confirm` and have a recent login."""
     confirm: str = ""
     is_unseen: bool = False
-    """Nobody has found out what follows: that would have taken too long."""
+    """Whether the simulation was skipped, so that the effects are unknown."""
     is_partial: bool = False
-    """An access list hides a part of the cluster from whoever asks. What happens there is not told."""
+    """Whether an ACL hides part of the cluster. Effects on that part are not listed."""
     promised: tuple[str, ...] = ()
-    """The resources that are to run on account of it: it is done only if they do."""
+    """The resources that must be running afterwards for the job to succeed."""
 
 
-def unseen(order: Order, kind: OrderKind, cluster: str = "") -> Preview:
-    """What is known of an order without asking anybody. `cluster`: its name."""
-    damage = damage_of(order, kind)
+def unsimulated_preview(order: Order, kind: ActionDefinition, cluster: str = "") -> Preview:
+    """Return a preview with the title, command and warning, but no simulated effects."""
+    damage = danger_warning(order, kind)
     return Preview(
         order, title_of(order, kind), command_of(order, kind), (), (), (), (), (),
         damage, (order.name or cluster or NAMELESS) if damage else "", is_unseen=True,
     )  # fmt: skip
 
 
-def name_of_cluster(picture: Picture) -> str:
-    """As `cluster-name` says it; empty: it has none."""
-    return cluster_options(picture.reading.document).values.get("cluster-name", "")
+def name_of_cluster(snapshot: Snapshot) -> str:
+    """Return the `cluster-name` property, or "" if it is not set."""
+    return cluster_options(snapshot.reading.document).values.get("cluster-name", "")
 
 
-def preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
-    """Try an order. Raises Failure, LanguageError where it can't be carried out."""
-    with paused_collector():
-        return _preview(picture, order, kind)
+def preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
+    """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
+    with paused_gc():
+        return _preview(snapshot, order, kind)
 
 
-def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
-    reading, notes, trial = picture.reading, list[str](), MemoryBackend(picture.reading.document)
-    if order.action in FENCING_ACTIONS and reading.part is not None and not reading.part.may_fence(order.name):
-        text = f"your ACL does not allow fencing requests for {order.name}: they need write access to its status"
+def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
+    reading, notes, trial = snapshot.reading, list[str](), MemoryBackend(snapshot.reading.document)
+    if order.action in FENCING_ACTIONS and not snapshot.may_fence(order.name):
+        text = (
+            f"your ACL does not allow fencing requests for {order.name}: you need write access to the node's "
+            "status in the CIB"
+        )
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
-    rehearse(kind, trial, order, notes.append)
-    if order.action == "node.fence" and picture.is_whole and order.name in out_of_reach(reading.document):
-        notes.append(f"No device reaches {order.name}, as far as the configuration says: then it is not fenced.")
-    known = replace(unseen(order, kind, name_of_cluster(picture)), is_unseen=False)
+    simulate_action(kind, trial, order, notes.append)
+    if order.action == "node.fence" and snapshot.is_whole and order.name in out_of_reach(reading.document):
+        notes.append(f"No fence device is configured for {order.name}, so fencing is expected to fail.")
+    known = replace(unsimulated_preview(order, kind, name_of_cluster(snapshot)), is_unseen=False)
     known = replace(known, is_partial=reading.part is not None)
     if order.action == "node.switch-on":
-        notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in picture.findings if each.node == order.name]
+        notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in snapshot.findings if each.node == order.name]
     if kind.leads_nowhere:
         return replace(known, notes=tuple(notes))
-    again = _afterwards(picture, trial) if kind.ends_itself else []
+    again = _restart_steps(snapshot, trial) if kind.ends_itself else []
     if kind.ends_itself and not again:
-        notes.append("Afterwards all of that is started again.")
+        notes.append("The stopped resources will then be started again.")
     if order.action == "resource.move" and reading.live is not None:
-        notes = ["The constraint that moves it is removed once it would stay there without."]
+        notes = ["The location constraint will be removed after the move, unless it is needed to prevent failback."]
     if order.action == "node.fence" and order.name == reading.name:
-        notes.append(f"{order.name} is the node that answers you: what comes of it is told by the others.")
-    after = Picture(replace(reading, document=trial.document, state=None))
-    # A fencing device is used wherever its resource runs, or does not.
+        notes.append(f"This console runs on {order.name}. Check the result in the console of another node.")
+    after = Snapshot(replace(reading, document=trial.document, state=None))
+    # Stopping or moving a fence device's resource does not interrupt a service.
     devices = {device.id for device in fencing_devices(reading.document)}
-    before, later = frozenset(picture.supposed_steps), frozenset(after.supposed_steps)
+    before, later = frozenset(snapshot.supposed_steps), frozenset(after.supposed_steps)
     new = [step for step in after.supposed_steps if step not in before]
     interrupting = {step for step in new if step.interrupts and step.subject not in devices}
     changed = {step.subject for step in new}
-    gone = [step for step in picture.supposed_steps if step not in later and step.subject not in changed]
-    if names := [] if known.damage or reading.live is None else _let_go(picture, after):
-        fate = fate_of(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
+    gone = [step for step in snapshot.supposed_steps if step not in later and step.subject not in changed]
+    if names := [] if known.damage or reading.live is None else _removed_while_running(snapshot, after):
+        fate = predict_removal(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
         known = replace(known, damage=fate, confirm=names[0])
     return replace(
         known,
@@ -119,30 +120,38 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
         promised=tuple(dict.fromkeys(step.subject.partition(":")[0] for step in (*new, *again) if step.brings_up)),
         no_longer=tuple(step.text for step in gone if not step.blocked),
         notes=tuple(notes),
-        changes=tuple(_changes(picture.copy, after.copy)),
+        changes=tuple(_changes(snapshot.copy, after.copy)),
     )
 
 
-def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[PlannedStep]:
-    """The second half of a restart: what is stopped need not start where it was."""
-    if not picture.is_whole:
+def _restart_steps(snapshot: Snapshot, stopping: MemoryBackend) -> list[PlannedStep]:
+    """Return the actions that would start the resources again after a restart has stopped them.
+
+    The scheduler may start them on different nodes.
+    """
+    if not snapshot.is_whole:
         return []
     stopped = StatusCopy(stopping.name, stopping.read())
-    stopped.carry_out()
-    document = Document.from_bytes(stopped.under(picture.copy.base))
-    return Picture(replace(picture.reading, document=document, state=None)).supposed_steps
+    stopped.run_transition()
+    document = Document.from_bytes(stopped.combined_with(snapshot.copy.base))
+    return Snapshot(replace(snapshot.reading, document=document, state=None)).supposed_steps
 
 
-def _let_go(now: Picture, then: Picture) -> list[str]:
-    """What runs and would not be configured any more: whatever the order is called, that is a removal."""
+def _removed_while_running(now: Snapshot, then: Snapshot) -> list[str]:
+    """Return the running resources that the action removes from the configuration."""
     left = frozenset(primitives(then.copy.root))
     gone = {name for name in primitives(now.copy.root) if name not in left}
-    running = {each.id for view in now.glance.resources for each in view.primitives() if each.nodes} if gone else set()
+    running = (
+        {each.id for view in now.brief_status.resources for each in view.primitives() if each.nodes} if gone else set()
+    )
     return sorted(gone & running)
 
 
 def _changes(now: WorkingCopy, then: WorkingCopy) -> Iterator[str]:
-    """The lines that differ, of those objects alone that do: in a large configuration all would take seconds."""
+    """Yield a diff of the configuration objects that an action changes.
+
+    Other objects are left out, because a diff of a whole large configuration would take seconds.
+    """
     names = touched_names(WorkingCopy.between(now.cib, then.cib))
     old, new = (text_of(copy, [each for name in names for each in copy.find_all(name)]) for copy in (now, then))
     for line in differences(old, new, ("now", "then"), 0):

@@ -1,4 +1,4 @@
-"""Changing one object, or making one: by a form, by lines, or as XML. All three are the same object."""
+"""Creates or edits a configuration object through a form, crm syntax or XML."""
 
 from __future__ import annotations
 
@@ -9,21 +9,29 @@ from msgspec.structs import replace
 
 from cib.tree.xml import Element
 from cib.values.scalars import is_name
-from console.drafts.agents import agent_named
-from console.drafts.constraints import constraint_parts
-from console.drafts.fields import Field, FieldGroup
-from console.drafts.forms import Known, filled, form_of, thing_of
-from console.drafts.removing import remove
-from console.drafts.resources import free_name, new_primitive
-from console.drafts.texts import add_lines, lines_of, object_of, take_lines, take_xml, whole_text, xml_of_object
+from console.drafts.agent_metadata import agent_named
+from console.drafts.constraint_forms import constraint_parts
+from console.drafts.delete_and_revert import remove
+from console.drafts.form_fields import Field, FieldGroup
+from console.drafts.forms import MetadataLookup, filled, form_of, parse_element
+from console.drafts.resource_forms import free_name, new_primitive
+from console.drafts.text_editing import (
+    add_lines,
+    lines_of,
+    object_of,
+    replace_from_text,
+    replace_from_xml,
+    whole_text,
+    xml_of_object,
+)
 from ipc import exit_codes
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import Failure
+from manage.configuration.comments import comment_lines
 from manage.configuration.load_objects import replace_objects
-from manage.configuration.remarks import remarks_of
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import Failure
-from manage.language.objects import (
+from manage.language.parsed_objects import (
     AttributeSet,
     Colocation,
     ConfigurationObject,
@@ -33,7 +41,7 @@ from manage.language.objects import (
     Properties,
     RawXml,
 )
-from manage.language.translation import write
+from manage.language.xml_conversion import write
 
 SETS = ("property", "rsc_defaults", "op_defaults")
 NEW_KINDS = ("primitive", "group", "clone", "location", "colocation", "order", *SETS, "text", "all")
@@ -41,45 +49,48 @@ VIEWS = ("form", "text", "xml")
 
 
 class EditTarget(Struct, frozen=True):
-    """What is changed: an object by its name, or a new one of a kind."""
+    """Identifies the object to edit: an existing one by name, or a new one by type."""
 
     object: str = ""
     kind: str = ""
     agent: str = ""
-    """Of a new primitive."""
+    """The agent of a new primitive."""
 
 
 class OpenedObject(Struct, frozen=True):
-    """An object that is changed. `element`: it is there; `thing`: the shell's language can say it."""
+    """A configuration object opened in the console's editor.
+
+    `element` is its XML, or None for a new object. `thing` is its parsed form, or None if crm syntax cannot express it.
+    """
 
     element: Element | None
     thing: ConfigurationObject | None
     is_all: bool = False
-    """It is the whole configuration, as lines."""
+    """Whether the whole configuration is being edited as text."""
 
     @property
     def name(self) -> str:
-        """What it is called; empty while it is new."""
+        """Return the object's ID, or "" for a new object."""
         return object_id(self.element) if self.element is not None else ""
 
     @property
     def kind(self) -> str:
-        """The word that begins its line; empty while it is new."""
+        """Return the object's crm keyword, or "" for a new object."""
         return kind_of(self.element) if self.element is not None else ""
 
 
-def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject:
-    """The object that is meant. Raises Failure where there is none."""
+def open_object(copy: WorkingCopy, subject: EditTarget, known: MetadataLookup) -> OpenedObject:
+    """Open an existing object or prepare a new one. Raise Failure for an unknown name or type."""
     if subject.object:
         element = object_of(copy, subject.object)
-        return OpenedObject(element, thing_of(element))
+        return OpenedObject(element, parse_element(element))
     kind = subject.kind
     if kind not in NEW_KINDS:
-        text = f"'{kind}' can't be made by a form{did_you_mean(kind, NEW_KINDS)}; expected {', '.join(NEW_KINDS)}"
+        text = f"there is no form for '{kind}'{did_you_mean(kind, NEW_KINDS)}; expected {', '.join(NEW_KINDS)}"
         raise Failure(exit_codes.USAGE, text)
     if kind in SETS:
         there = next((each for each in copy.objects() if kind_of(each) == kind), None)
-        return OpenedObject(there, Properties(kind, AttributeSet(kind)) if there is None else thing_of(there))
+        return OpenedObject(there, Properties(kind, AttributeSet(kind)) if there is None else parse_element(there))
     if kind in ("text", "all"):
         return OpenedObject(None, None, kind == "all")
     if kind == "primitive":
@@ -97,8 +108,11 @@ def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject
     return OpenedObject(None, new[kind])
 
 
-def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGroup]:
-    """The form of it; empty where it has none. A new object begins with its name."""
+def form(copy: WorkingCopy, subject: OpenedObject, known: MetadataLookup) -> list[FieldGroup]:
+    """Return the sections of the web form for editing a configuration object, or an empty list if no form supports it.
+
+    For a new object, the first field asks for its name.
+    """
     thing = subject.thing
     if subject.element is not None:
         return form_of(copy, thing, known)
@@ -108,12 +122,12 @@ def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGr
     if thing is None or isinstance(thing, Properties):
         return parts
     name = Field("id", "name", getattr(thing, "id", ""), "name", required=True)
-    name.about = "Letters, digits, '_', '-' and '.'; it can't begin with a digit."
+    name.about = "Use letters, digits, '_', '-' and '.'. The name cannot start with a digit."
     return [FieldGroup("", [name]), *parts]
 
 
 def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
-    """It as the shell shows it; of a new object what is known of it."""
+    """Return a configuration object in crm syntax. For a new object, return the initial text for the user to edit."""
     if subject.is_all:
         return whole_text(copy)
     if subject.element is not None:
@@ -122,7 +136,7 @@ def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
 
 
 def xml(subject: OpenedObject) -> str:
-    """It as XML; empty where it is new."""
+    """Return an object as XML, or "" for a new object."""
     return xml_of_object(subject.element) if subject.element is not None else ""
 
 
@@ -133,38 +147,38 @@ def _shown(copy: WorkingCopy, subject: OpenedObject, view: str) -> str:
 
 
 def _plain(text: str) -> str:
-    """Browsers end lines in their own way."""
+    """Normalise the line endings and surrounding whitespace of submitted text."""
     return text.replace("\r\n", "\n").strip()
 
 
 def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str, str]) -> None:
-    """Let it be what was filled in or typed, or be no more. Raises LanguageError and Failure."""
+    """Create, update or remove an object according to the submitted data. Raises LanguageError or Failure."""
     there = subject.element
     if view == "remove":
         remove(copy, subject.name)
         return
     if view in ("text", "xml") and _plain(given.get("text", "")) == _plain(_shown(copy, subject, view)):
-        return  # it would only be written in another way
+        return  # Saving unchanged text would only reformat the object.
     if view == "text":
         if there is None and not subject.is_all:
             add_lines(copy, given.get("text", ""))
         else:
-            take_lines(copy, given.get("text", ""), copy.objects() if there is None else [there])
+            replace_from_text(copy, given.get("text", ""), copy.objects() if there is None else [there])
         return
     if view == "xml":
-        take_xml(copy, given.get("text", ""), there)
+        replace_from_xml(copy, given.get("text", ""), there)
         return
     if subject.thing is None or isinstance(subject.thing, RawXml):
-        raise LanguageError("", f"{subject.name or 'this'} has no form: change its text")
+        raise LanguageError("", f"{subject.name or 'this object'} has no editing form: edit it as text")
     thing = filled(subject.thing, given)
     if there is not None and thing != subject.thing:
-        replace_objects(copy, [there], [thing], [remarks_of(there)])
+        replace_objects(copy, [there], [thing], [comment_lines(there)])
     if there is not None:
         return
     if not isinstance(thing, Properties):
         name = given.get("id", getattr(thing, "id", "")).strip()
         if not is_name(name):
-            raise LanguageError("", f"'{name}' can't be a name: expected letters, digits, '_', '-' and '.'")
+            raise LanguageError("", f"'{name}' is not a valid name: expected letters, digits, '_', '-' and '.'")
         thing = replace(thing, id=name)
-    with copy.whole():
+    with copy.atomic():
         copy.put(thing)

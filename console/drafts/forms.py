@@ -1,4 +1,4 @@
-"""The form of an object, and the object that a filled-in form describes. What has no form is text."""
+"""Converts configuration objects to forms and back. Objects without a form are edited as text."""
 
 from __future__ import annotations
 
@@ -6,16 +6,16 @@ import re
 from collections.abc import Callable, Mapping
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
-from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import RESOURCE_META
-from cib.catalogue.setting import Setting
 from cib.tree.xml import Element
-from console.drafts.constraints import constraint_parts, filled_constraint, is_simple
-from console.drafts.fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
-from console.drafts.resources import container_parts, filled_container, filled_primitive, primitive_parts
+from console.drafts.constraint_forms import constraint_parts, filled_constraint, is_simple
+from console.drafts.form_fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
+from console.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import (
+from manage.language.parsed_objects import (
     AgentSpec,
     AttributeSet,
     Colocation,
@@ -27,25 +27,29 @@ from manage.language.objects import (
     Primitive,
     Properties,
 )
-from manage.language.read import NotExpressible
-from manage.language.translation import read
+from manage.language.xml_conversion import read
+from manage.language.xml_reading import NotExpressible
 
-Known = Callable[[AgentSpec], AgentMetadata | None]
-"""What an agent says about itself."""
+MetadataLookup = Callable[[AgentSpec], AgentMetadata | None]
+"""A function that returns an agent's metadata."""
 _INFINITY = re.compile(r"^\s*([+-]?)inf(inity)?\s*$", re.IGNORECASE)
 _NODE_ATTRIBUTES = (
-    Setting("standby", "select", "off", "let it run no resources", words=("on", "off")),
-    Setting("maintenance", "select", "off", "leave its resources alone", words=("on", "off")),
+    Setting("standby", "select", "off", "prevent the node from running resources", words=("on", "off")),
+    Setting("maintenance", "select", "off", "stop managing and monitoring the node's resources", words=("on", "off")),
 )
 _OF_SETS: dict[str, tuple[str, tuple[Setting, ...], tuple[str, ...]]] = {
-    "property": ("Options of the cluster", CLUSTER_OPTIONS, ("stonith-enabled", "no-quorum-policy")),
-    "rsc_defaults": ("What holds for all resources", RESOURCE_META, ("resource-stickiness", "migration-threshold")),
-    "op_defaults": ("What holds for all operations", OPERATION_ATTRIBUTES[1:], ("timeout",)),
+    "property": ("Cluster properties", CLUSTER_OPTIONS, ("stonith-enabled", "no-quorum-policy")),
+    "rsc_defaults": ("Resource defaults", RESOURCE_META, ("resource-stickiness", "migration-threshold")),
+    "op_defaults": (
+        "Operation defaults",
+        tuple(each for each in OPERATION_ATTRIBUTES if each.name not in NO_DEFAULTS),
+        ("timeout",),
+    ),
 }
 
 
-def thing_of(element: Element) -> ConfigurationObject | None:
-    """An object as the shell's language has it; None where that has no words for it."""
+def parse_element(element: Element) -> ConfigurationObject | None:
+    """Convert an XML element to a configuration object. Return None if crm syntax cannot express it."""
     try:
         return read(element)
     except NotExpressible:
@@ -53,18 +57,20 @@ def thing_of(element: Element) -> ConfigurationObject | None:
 
 
 def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> AgentSpec | None:
-    """The agent of a primitive, which may be that of its template."""
+    """Return a primitive's agent, which it may inherit from a template."""
     if not isinstance(thing, Primitive):
         return None
     if thing.agent is not None or not thing.template:
         return thing.agent
     template = copy.find(thing.template)
-    found = thing_of(template) if template is not None else None
+    found = parse_element(template) if template is not None else None
     return found.agent if isinstance(found, Primitive) else None
 
 
-def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) -> list[FieldGroup]:
-    """What can be filled in; empty where an object has no form."""
+def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: MetadataLookup) -> list[FieldGroup]:
+    """Return the sections of the web form for editing a configuration object, or an empty list if no form
+    supports it.
+    """
     match thing:
         case Primitive():
             agent = agent_of(copy, thing)
@@ -77,7 +83,7 @@ def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) 
             parts = [
                 set_part("Attributes", "attributes", thing.sets, _NODE_ATTRIBUTES, first=("standby", "maintenance"))
             ]
-            return [*parts, set_part("What it has for resources", "utilization", thing.sets, ())]
+            return [*parts, set_part("Utilization", "utilization", thing.sets, ())]
         case Properties() if not (thing.content.rules or thing.content.reference):
             title, settings, first = _OF_SETS[thing.keyword]
             return [set_part(title, thing.keyword, (thing.content,), settings, first=first)]
@@ -85,7 +91,7 @@ def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) 
 
 
 def filled(thing: ConfigurationObject, given: Mapping[str, str]) -> ConfigurationObject:
-    """The object that a form describes. Fields that it lacks stay as they are. Raises LanguageError."""
+    """Return an object updated from a submitted form. Missing fields keep their values. Raises LanguageError."""
     match thing:
         case Primitive():
             return filled_primitive(thing, given)
@@ -106,8 +112,8 @@ def filled(thing: ConfigurationObject, given: Mapping[str, str]) -> Configuratio
     return thing
 
 
-def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
-    """Put what somebody has typed into a form, and what is wrong with it; returns how many fields are wrong."""
+def fill_and_validate(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
+    """Fill a form with submitted values, validate them, and return the number of invalid fields."""
     wrong = 0
     for part in parts:
         for field in list(part.more):
@@ -123,12 +129,12 @@ def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
 
 def _problem(field: Field) -> str:
     if field.required and not field.value.strip():
-        return "this is required"
-    words = () if field.kind == "boolean" else field.words  # it may be spelled in other ways too
+        return "this field is required"
+    words = () if field.kind == "boolean" else field.words  # Booleans have several valid spellings.
     return setting_problem(Setting(field.label, field.kind, "", "", words=words), field.value)
 
 
 def as_stored(parts: list[FieldGroup], given: Mapping[str, str]) -> dict[str, str]:
-    """What somebody has typed as the configuration has it: `inf` is what a line says for INFINITY."""
+    """Normalise submitted scores, replacing `inf` with INFINITY."""
     scores = {field.name for part in parts for field in (*part.fields, *part.more) if field.kind == "score"}
     return {name: _INFINITY.sub(r"\1INFINITY", value) if name in scores else value for name, value in given.items()}

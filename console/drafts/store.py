@@ -1,40 +1,41 @@
-"""The drafts of all users, and the order that applies one."""
+"""Stores the drafts of all users and defines the action that applies a draft."""
 
 from __future__ import annotations
 
 import time
 
+from console.actions.catalogue import ActionDefinition, Order, ProgressCallback
+from console.actions.cib_without_status import WithoutStatus
 from console.actions.dry_run import MemoryBackend
-from console.actions.orders import Order, OrderKind, Tell
-from console.actions.without_status import WithoutStatus
 from console.drafts.draft import Draft, DraftStage, copy_of
-from console.drafts.masks import masks_left
+from console.drafts.masked_secrets import masks_left
 from ipc import exit_codes
-from manage.backend import Backend
+from manage.cib_backend import Backend
+from manage.common.tool_error import Failure
 from manage.configuration.commit import Conflict, commit
-from manage.ground.failure import Failure
 
 APPLY = "draft.apply"
-"""The action of the order. Its name is that of a draft and of the stage that somebody was shown: `DRAFT.STAGE`."""
+"""The action that applies a draft. Its target, `DRAFT.STAGE`, identifies the stage that was previewed."""
 OF_EACH_MAX = 20
 THROWN_MAX = 100
 KEPT_S = 30 * 86400
-"""So long after its last use a draft is forgotten."""
+"""How long an unused draft is kept."""
 
 
 class Drafts:
-    """In the memory of this process; a browser that has shown one can bring it back after that.
+    """The in-memory store of configuration drafts.
 
-    Only the thread that makes pictures adds any or takes one away; orders are looked up from elsewhere too.
+    After a restart, browsers can restore drafts from their own backups. Only the page rendering thread adds or discards
+    drafts. Other threads may look them up.
     """
 
     def __init__(self) -> None:
         self._drafts: dict[str, Draft] = {}
         self._thrown: dict[str, Draft] = {}
-        """Those that were thrown away last: it may have been a slip."""
+        """Recently discarded drafts, which can still be restored."""
 
-    def of(self, user: str) -> list[Draft]:
-        """Those of a user, the last used first."""
+    def for_user(self, user: str) -> list[Draft]:
+        """Return a user's drafts, most recently used first."""
         oldest = time.time() - KEPT_S
         for each in list(self._drafts.values()):
             if each.used < oldest:
@@ -42,80 +43,89 @@ class Drafts:
         return sorted((each for each in list(self._drafts.values()) if each.user == user), key=lambda each: -each.used)
 
     def others(self, user: str) -> list[Draft]:
-        """Those that other users have not applied yet."""
+        """Return the unapplied drafts of all other users."""
         return [each for each in list(self._drafts.values()) if each.user != user and not each.is_applied]
 
     def find(self, name: str, user: str) -> Draft:
-        """A user's draft. Raises Failure where he has none of that name."""
-        found = next((each for each in self.of(user) if each.name == name), None)
+        """Return a user's draft by name. Raise Failure if it does not exist."""
+        found = next((each for each in self.for_user(user) if each.name == name), None)
         if found is None:
-            raise Failure(exit_codes.NO_SUCH, f"there is no draft '{name}' any more, or it is not yours")
+            raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists or belongs to another user")
         found.used = int(time.time())
         return found
 
     def sent(self, form: str, user: str) -> Draft | None:
-        """The draft that a form has changed already; None where it is sent for the first time."""
-        return next((each for each in self.of(user) if form and form in each.sent), None)
+        """Return the configuration draft that has already received this web form, or None.
+
+        This detects a form that is submitted twice.
+        """
+        return next((each for each in self.for_user(user) if form and form in each.sent), None)
 
     def keep(self, draft: Draft) -> None:
-        """Take in a new one. Raises Failure where its user has too many."""
-        there = self.of(draft.user)
+        """Store a new draft. Raise Failure if its user already has the maximum number of drafts."""
+        there = self.for_user(draft.user)
         if len(there) >= OF_EACH_MAX:
             done = next((each for each in reversed(there) if each.is_applied), None)
             if done is None:
-                text = f"you have {OF_EACH_MAX} drafts, and there can't be more: apply one, or throw one away"
+                text = f"you have reached the limit of {OF_EACH_MAX} drafts: apply or discard one first"
                 raise Failure(exit_codes.CANNOT_CREATE, text)
             del self._drafts[done.name]
         self._drafts[draft.name] = draft
 
     def drop(self, name: str, user: str) -> None:
-        """Throw one away; for a while it can be had back. Raises Failure where there is none."""
+        """Discard a draft, keeping it restorable for a while. Raise Failure if it does not exist."""
         draft = self.find(name, user)
         del self._drafts[draft.name]
         self._thrown = dict([*self._thrown.items(), (draft.name, draft)][-THROWN_MAX:])
 
-    def thrown(self, name: str, user: str) -> Draft | None:
-        """One that its user has thrown away and can have back; None: there is none."""
+    def discarded(self, name: str, user: str) -> Draft | None:
+        """Return a user's discarded draft if it can still be restored."""
         found = self._thrown.get(name)
         return found if found is not None and found.user == user else None
 
-    def have_back(self, name: str, user: str) -> None:
-        """Take it in again. Raises Failure where it is gone for good, or there are too many."""
-        draft = self.thrown(name, user)
+    def restore(self, name: str, user: str) -> None:
+        """Restore a discarded draft.
+
+        Raise Failure if it is gone or the user already has the maximum number of drafts.
+        """
+        draft = self.discarded(name, user)
         if draft is None:
-            raise Failure(exit_codes.NO_SUCH, f"there is no draft '{name}' any more")
+            raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists")
         self.keep(draft)
         del self._thrown[name]
 
-    def kind(self, order: Order, user: str) -> OrderKind:
-        """How an order is carried out that applies a draft. Raises Failure where it is another one by now."""
+    def kind(self, order: Order, user: str) -> ActionDefinition:
+        """Return the definition of the console action that commits a configuration draft to the cluster.
+
+        Raise Failure if the draft has changed since the user previewed it.
+        """
         name, _, number = order.name.partition(".")
         draft = self.find(name, user)
         stage = draft.stage
         if number != str(stage.number):
-            raise Failure(exit_codes.OLD, "the draft was changed since you were shown what it leads to: look again")
+            raise Failure(exit_codes.OLD, "the draft has changed since the preview: review it again")
 
-        def work(backend: Backend, order: Order, tell: Tell) -> None:
+        def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
             apply(stage, backend)
             if not isinstance(backend, MemoryBackend):
                 draft.applied = stage.number
 
-        return OrderKind("Apply", f"Apply {title_of(stage)}", "", work)
+        return ActionDefinition("Apply", f"Apply {title_of(stage)}", "", work)
 
 
-def order_to_apply(draft: Draft) -> Order:
-    """What applies a draft as it is now."""
+def apply_request(draft: Draft) -> Order:
+    """Return the action request that applies a draft, in its current state, to the cluster."""
     return Order(APPLY, f"{draft.name}.{draft.stage.number}")
 
 
 def title_of(stage: DraftStage) -> str:
-    """A draft in a few words."""
+    """Return a short title that names the objects in a draft."""
     named, more = ", ".join(stage.names[:3]), len(stage.names) - 3
     return f"the draft of {named}{f' and {more} more' if more > 0 else ''}" if named else "an empty draft"
 
 
 def apply(stage: DraftStage, backend: Backend) -> None:
-    """Write it as one change on top of what is in force by then. Raises Failure; then nothing was written."""
+    """Commit a draft's changes atomically on top of the current configuration. On Failure, nothing is written."""
     copy = copy_of(stage)
     if masked := masks_left(copy):
         raise Failure(exit_codes.DATA_ERROR, masked[0].text)
@@ -124,5 +134,5 @@ def apply(stage: DraftStage, backend: Backend) -> None:
     except Conflict as error:
         names = ", ".join(error.objects)
         raise Failure(
-            exit_codes.TRY_AGAIN, f"somebody else has changed {names} meanwhile: decide in the draft"
+            exit_codes.TRY_AGAIN, f"another user has changed {names}: resolve the conflict in the draft"
         ) from None

@@ -1,4 +1,4 @@
-"""A draft as plain values: pages and JSON are made of them. Secrets are masked."""
+"""View models for drafts, used by pages and JSON responses. Secrets are masked."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from msgspec import Struct
 
 from cib.tree.xml import Element
 from console.drafts.draft import Draft, DraftedConfiguration
-from console.drafts.review import DraftProblem
-from console.drafts.texts import with_members
-from manage.comparison import differences
-from manage.configuration.merge_documents import Clash
+from console.drafts.text_editing import with_members
+from console.drafts.validation import DraftProblem
+from manage.configuration.merge_documents import MergeConflict
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import PATTERNS
+from manage.text_diff import differences
 
 _CONTEXT = 20
-"""So many equal lines around what differs: nearly every object is shown whole."""
+"""The number of context lines in a diff, enough to show almost any object in full."""
 _WHOLE = 100_000
 _SHOWN = "\0"
-"""Stands between a line as it is and as it is shown; no line has it."""
+"""The separator between a line and its masked form. It cannot occur in a line."""
 
 
 class Changed(Struct, frozen=True):
@@ -30,32 +30,35 @@ class Changed(Struct, frozen=True):
     name: str
     kind: str
     change: str
-    """new, changed or gone"""
+    """The type of change: new, changed or gone."""
     lines: tuple[str, ...]
-    """What differs, with `+` and `-` in front; lines that stay are there for orientation."""
+    """The diff, with `+` and `-` prefixes and context lines."""
     problems: tuple[DraftProblem, ...]
     also: tuple[str, ...]
-    """Who else has a draft with it."""
+    """Other users whose drafts change the same object."""
 
 
 class Contradiction(Struct, frozen=True):
-    """An object that somebody else has changed in another way meanwhile. An empty text: it is not there."""
+    """A merge conflict: a draft and another user have both changed the same configuration object.
+
+    It holds the object's text in each version, which is empty if that version does not have the object.
+    """
 
     name: str
     object: str
-    """What people call it by; `name` has its element too, and is what decides about it."""
+    """The object's ID for display. `name` also includes the element type and identifies the conflict."""
     was: str
     theirs: str
     yours: str
     lines: tuple[str, ...] = ()
-    """What is to be decided: `-` is theirs, `+` is yours; the lines between name the resources that they are in."""
+    """The conflicting lines: `-` for the cluster's version and `+` for the draft's. Context lines name the resource."""
     changed_by: str = ""
     changed_at: str = ""
-    """Who has changed the configuration last, and when."""
+    """The time of the last configuration change, which `changed_by` made."""
 
 
 class DraftView(Struct, frozen=True):
-    """A draft. Times are seconds since the epoch."""
+    """A draft with its changes, conflicts and validation problems. Times are in seconds since the epoch."""
 
     id: str
     began: int
@@ -63,18 +66,18 @@ class DraftView(Struct, frozen=True):
     applied: bool
     names: tuple[str, ...]
     undo: str
-    """What the last step did; empty: nothing can be taken back."""
+    """A description of the step that can be undone, if any."""
     redo: str
     contradictions: tuple[Contradiction, ...]
     objects: tuple[Changed, ...]
     problems: tuple[DraftProblem, ...]
-    """Those that belong to none of the objects that it changes."""
+    """Problems that do not belong to a changed object."""
 
 
-def told(
+def build_draft_view(
     draft: Draft, view: DraftedConfiguration, problems: Iterable[DraftProblem], others: Iterable[Draft]
 ) -> DraftView:
-    """All of a draft."""
+    """Build the view model of a draft."""
     found, also = list(problems), list(others)
     return DraftView(
         draft.name, draft.began, draft.used, draft.is_applied, view.names, draft.to_undo, draft.to_redo,
@@ -91,14 +94,14 @@ def _changed(name: str, view: DraftedConfiguration, problems: list[DraftProblem]
     return Changed(
         name, kind_of((new or old)[0]), change, tuple(_differences(before, old, after, new)),
         tuple(each for each in problems if each.object == name),
-        tuple(dict.fromkeys(each.user or "somebody" for each in others if name in each.stage.names)),
+        tuple(dict.fromkeys(each.user or "another user" for each in others if name in each.stage.names)),
     )  # fmt: skip
 
 
 def _differences(
     before: WorkingCopy, old: list[Element], after: WorkingCopy, new: list[Element], context: int = _CONTEXT
 ) -> list[str]:
-    """That a secret has changed is told, and not from what to what."""
+    """Return a diff that shows which secrets changed without revealing their values."""
     texts = "\n".join(_masked_lines(before, old)), "\n".join(_masked_lines(after, new))
     return [
         line[0] + line.partition(_SHOWN)[2]
@@ -108,7 +111,10 @@ def _differences(
 
 
 def _masked_lines(copy: WorkingCopy, elements: list[Element]) -> list[str]:
-    """Lines as they are and as they are shown: by the former they are compared."""
+    """Return objects as lines of crm syntax, each holding both the real text and the text with secrets masked.
+
+    A diff can then compare the real values but display only the masked ones.
+    """
     real, shown = (
         [line.removesuffix(" \\") for line in text_of(copy, elements, obscure=names).splitlines()]
         for names in ((), PATTERNS)
@@ -116,13 +122,13 @@ def _masked_lines(copy: WorkingCopy, elements: list[Element]) -> list[str]:
     return [f"{line}{_SHOWN}{masked}" for line, masked in zip(real, shown, strict=True)]
 
 
-def _contradiction(clash: Clash, view: DraftedConfiguration) -> Contradiction:
+def _contradiction(clash: MergeConflict, view: DraftedConfiguration) -> Contradiction:
     texts = [
         text_of(view.copy, with_members([each])) if each is not None else ""
         for each in (clash.was, clash.theirs, clash.yours)
     ]
     there = next(each for each in (clash.yours, clash.theirs, clash.was) if each is not None)
-    settled = clash.settled("theirs"), clash.settled("yours")
+    settled = clash.resolved("theirs"), clash.resolved("yours")
     theirs, yours = ([] if each is None else with_members([each]) for each in settled)
     root = view.copy.base
     return Contradiction(
@@ -133,7 +139,7 @@ def _contradiction(clash: Clash, view: DraftedConfiguration) -> Contradiction:
 
 
 def _decisive(lines: list[str]) -> Iterator[str]:
-    """Those that differ, each below the first line of its object."""
+    """Yield only the changed lines of a configuration diff. Each changed object's first line is included as context."""
     head = ""
     for line in lines:
         if not line[1:2].isspace():

@@ -1,4 +1,4 @@
-"""Wizards as forms: a service, an address or a fencing device from a few answers."""
+"""Forms for the wizards that create a service, virtual IP address or fence device."""
 
 from __future__ import annotations
 
@@ -7,35 +7,35 @@ from itertools import groupby
 
 from msgspec import Struct
 
-from cib.catalogue.setting import Setting
+from cib.catalogue.option_definition import Setting
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import descendants
-from console.drafts.fields import Field, FieldGroup, field_of
+from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
-from manage.actions.fencing_devices import Given, devices, lines, questions
+from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions
 from manage.agents.metadata import AgentMetadata
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.properties import property_value
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
 from manage.language.parse import parse_line
-from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
-from manage.wizards.describing import default_in_words
-from manage.wizards.filling import WizardError, fill, is_wanted, value_problem
-from manage.wizards.finding import with_found
-from manage.wizards.placing import place
-from manage.wizards.values import KINDS
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import WizardError, fill, is_wanted, value_problem
+from manage.wizards.autodetect import with_detected_values
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
+from manage.wizards.descriptions import format_default
+from manage.wizards.parameter_types import KINDS
 
 _RARE = ("broadcast", "iflabel", "nic")
-"""Parameters that a form folds away."""
+"""Parameters that are collapsed by default."""
 _KINDS = {"time": "duration", "integer": "nonnegative_integer", "port": "port", "boolean": "boolean"}
-"""Kinds of wizards' parameters that other fields have as well."""
+"""Maps wizard parameter types to form field types."""
 _ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr", "aws-vpc-move-ip", "gcp-vpc-move-route")
 
 
 class SetupStep(Struct, frozen=True):
-    """One of the first things that a cluster needs."""
+    """One item in the setup checklist for a new cluster."""
 
     title: str
     why: str
@@ -44,28 +44,38 @@ class SetupStep(Struct, frozen=True):
 
 
 def first_steps(copy: WorkingCopy) -> list[SetupStep]:
-    """What a new cluster needs, in this order; empty where it has all of it."""
+    """Return the setup checklist, or an empty list if the cluster already has fencing and a service."""
     agents = [(each.get("class"), each.get("type")) for each in descendants(copy.root) if each.tag == "primitive"]
     is_on = property_value(copy, "stonith-enabled") != "false"
     is_fenced = is_on and any(standard == "stonith" for standard, _ in agents)
     has_address = any(kind in _ADDRESSES for _, kind in agents)
     has_service = any(standard != "stonith" and kind not in _ADDRESSES for standard, kind in agents)
     steps = [
-        SetupStep("Fencing", "A lost node is switched off before others take its services over. Without it data can be "
-             "damaged, and hardly anything is taken over.", "/wizards/fencing", is_fenced),
-        SetupStep("An address", "It moves with the service, and clients use it.", "/wizards/virtual-ip", has_address),
-        SetupStep("A service", "Choose one below.", "", has_service),
-    ]  # fmt: skip
+        SetupStep(
+            "Fencing",
+            "Fencing powers off a lost node before its services fail over. Without it, failover is blocked "
+            "or can corrupt data.",
+            "/wizards/fencing",
+            is_fenced,
+        ),
+        SetupStep(
+            "Virtual IP address",
+            "Clients connect to this address, which moves with the service.",
+            "/wizards/virtual-ip",
+            has_address,
+        ),
+        SetupStep("Service", "Choose a wizard below.", "", has_service),
+    ]
     return [] if all(step.done for step in steps) or (is_fenced and has_service) else steps
 
 
 def all_wizards() -> list[Wizard]:
-    """Those of a category stand together."""
+    """Return all wizards, sorted by category and name."""
     return sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
 
 
 def wizard_named(name: str) -> Wizard:
-    """Raises Failure with the nearest name where there is none."""
+    """Load a wizard. Raise Failure with a suggestion if it does not exist."""
     try:
         return load(name)
     except UnknownWizard as error:
@@ -73,9 +83,9 @@ def wizard_named(name: str) -> Wizard:
 
 
 def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[FieldGroup]:
-    """The form of a wizard with what was filled in, and what is wrong with it. Other wizards in it have their part."""
+    """Return a wizard's form with submitted values and errors. Each included wizard has its own section."""
     parts: list[FieldGroup] = []
-    for include, all_ in groupby(slots(wizard), key=lambda slot: slot.part):
+    for include, all_ in groupby(all_parameters(wizard), key=lambda slot: slot.part):
         title = load(include.wizard).summary if include is not None else ""
         fields = [_field(slot, given, nodes) for slot in all_]
         is_open = include is None or include.required or include.if_missing or any(field.value for field in fields)
@@ -86,7 +96,7 @@ def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str])
 
 def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str]) -> Field:
     parameter = slot.parameter
-    setting = Setting(parameter.name, _KINDS.get(parameter.kind, "string"), default_in_words(slot), parameter.summary)
+    setting = Setting(parameter.name, _KINDS.get(parameter.kind, "string"), format_default(slot), parameter.summary)
     made = field_of(setting, "", given.get(slot.name, ""), required=slot.required)
     made.name, made.value = slot.name, given.get(slot.name, "")
     made.expected = KINDS[parameter.kind].expected
@@ -98,36 +108,36 @@ def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str])
             example = f", e.g. {parameter.example}" if parameter.example else ""
             made.problem = value_problem(slot, made.value, nodes, example)
         else:
-            made.problem = "this is required" if missing else ""
+            made.problem = "this field is required" if missing else ""
     return made
 
 
 def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) -> None:
-    """Add what a wizard makes. Raises Failure with all that is wrong."""
-    known = {slot.name for slot in slots(wizard)}
+    """Add a wizard's objects to the working copy. Raise Failure with all validation errors."""
+    known = {slot.name for slot in all_parameters(wizard)}
     values = {name: text.strip() for name, text in given.items() if name in known}
     try:
-        place(copy, fill(wizard, with_found(wizard.name, values), copy.node_names()))
+        apply_wizard(copy, fill(wizard, with_detected_values(wizard.name, values), copy.node_names()))
     except WizardError as error:
         raise Failure(exit_codes.DATA_ERROR, error.problems[0], error.problems[1:]) from None
 
 
 def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[str, str]) -> list[FieldGroup]:
-    """What a fencing agent has to be told, for all nodes and for each."""
+    """Return the form for a fence agent's shared and per-node parameters."""
     fields = []
-    for question in questions(metadata, nodes, Given({}, {})):
+    for question in questions(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         made = field_of(Setting(question.name, "string", "", question.text), "", "", required=question.required)
         made.name, made.label, made.value = name, name, given.get(name, "")
-        made.problem = "this is required" if given and question.required and not made.value else ""
+        made.problem = "this field is required" if given and question.required and not made.value else ""
         fields.append(made)
     return [FieldGroup("", fields, [])]
 
 
 def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:
-    """Add devices that fence all nodes, and switch fencing on. Raises Failure, LanguageError."""
-    nodes, told = fenceable_nodes(copy.document), Given({}, {})
-    for question in questions(metadata, nodes, Given({}, {})):
+    """Add fence devices for all nodes and enable fencing. Raises Failure or LanguageError."""
+    nodes, told = fenceable_nodes(copy.document), DeviceArguments({}, {})
+    for question in questions(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         value = given.get(name, "").strip()
         if value:
@@ -137,5 +147,5 @@ def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given:
     made = devices(agent, metadata, nodes, told)
     taken = next((device.id for device in made if copy.find(device.id) is not None), "")
     if taken:
-        raise Failure(exit_codes.EXISTS, f"{taken} is configured already: change that")
+        raise Failure(exit_codes.EXISTS, f"{taken} is already configured: edit the existing device instead")
     load_objects(copy, [parse_line(line) for line in lines(made)], "update")

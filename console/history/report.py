@@ -1,4 +1,4 @@
-"""A report to download: what a visitor may read of a time, in the form of `crm report`, without secrets."""
+"""Builds a downloadable report for a time range in the format of `crm report`, with secrets masked."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 
-from console.history.node_archive import Missing, NodeArchive
-from console.history.time_range import written
+from console.history.node_history_files import Missing, NodeArchive
+from console.history.node_log import read_entries
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.packing import packed
-from manage.history.commits import read_document
-from manage.history.kept_file import KeptFile
-from manage.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
-from manage.report.masking import Masking
+from manage.common.compression import packed
+from manage.common.tool_error import Failure
+from manage.history.cib_versions import read_document
+from manage.history.log_file_handle import StoredFile
+from manage.history.log_locations import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
+from manage.report.secret_masking import Masking
 
 LOG_BYTES_MAX = 8 << 20
-"""Of one node the newest part of the time."""
+"""The log size limit per node. The newest entries are kept."""
 DOCUMENTS_BYTES_MAX = 8 << 20
-"""Of one kind and node the newest ones."""
+"""The size limit per node and type of CIB file. The newest files are kept."""
 MISSING = "missing.txt"
 
 
 class ReportPart(Struct, frozen=True):
-    """The directory of one node as a packed tar file, and what it lacks."""
+    """One node's report directory as a compressed tar file, with a list of missing data."""
 
     node: str
     content: bytes
@@ -35,26 +35,26 @@ class ReportPart(Struct, frozen=True):
 
 
 def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b"") -> ReportPart:
-    """What a node has kept of a time. `current`: the document that it has now, if any. Raises Failure."""
+    """Pack one node's history for a time range. `current` is its active CIB, if available. Raises Failure."""
     masking = Masking()
-    window, missing = written(archive, since, until, most=LOG_BYTES_MAX)
+    window, missing = read_entries(archive, since, until, most=LOG_BYTES_MAX)
     if window.since > since:
-        missing.append(Missing(archive.node, "its log is longer than a report from here", window.since))
+        missing.append(Missing(archive.node, "the log exceeds the size limit for console reports", window.since))
     log = "".join(f"{masking.text(entry.line)}\n" for entry in window.entries)
     files = [(LOG_NAMES[0], log.encode(), until), (ZONE_FILE, zone_name(os.environ.get("TZ", "")).encode(), until)]
     if current:
         files.append(("cib.xml", masking.document(current), until))
     files += _documents(INPUTS, archive.inputs, since, until)
-    # Each version is compared with the one before it, so that the last one from before belongs to it.
+    # Include the last earlier version as the base for the first diff.
     older = next((file.changed_at for file in archive.versions if file.changed_at < since), since)
     files += _documents(VERSIONS, [] if archive.masked else archive.versions, older, until)
     return ReportPart(archive.node, _packed((f"{archive.node}/{name}", data, at) for name, data, at in files), missing)
 
 
 def _documents(
-    directory: str, files: Sequence[KeptFile], since: float, until: float
+    directory: str, files: Sequence[StoredFile], since: float, until: float
 ) -> Iterator[tuple[str, bytes, float]]:
-    """Documents of that time, the newest first, as many as there is room for."""
+    """Yield the CIB files in a time range with their secrets masked, newest first, up to the size limit."""
     size, masking = 0, Masking()
     for file in files:
         if not since <= file.changed_at <= until:
@@ -62,15 +62,15 @@ def _documents(
         try:
             data = packed(masking.document(read_document(file)), file.name)
         except Failure:
-            continue  # it is damaged, or was written over at this moment
+            continue  # The file is damaged or has just been overwritten.
         size += len(data)
         if size > DOCUMENTS_BYTES_MAX:
             return
         yield f"{directory}/{file.name}", data, file.changed_at
 
 
-def whole(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
-    """The parts of all nodes in one packed directory of this name. Raises Failure."""
+def combine_report(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
+    """Combine the diagnostic archives of all nodes into one, with the top-level directory `name`. Raises Failure."""
     lacking = [*missing, *(one for part in parts for one in part.missing)]
     told = "".join(f"{one.node}: {one.why}\n" for one in lacking)
     notes = [(f"{name}/{MISSING}", told.encode(), at)] if told else []
@@ -78,7 +78,7 @@ def whole(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at
 
 
 def _files(part: ReportPart) -> Iterator[tuple[str, bytes, float]]:
-    """What another node sent; only what is in a directory of its own name."""
+    """Yield the files in one node's diagnostic archive, ignoring any outside that node's directory."""
     try:
         with tarfile.open(fileobj=io.BytesIO(part.content)) as archive:
             for member in archive:
@@ -86,7 +86,7 @@ def _files(part: ReportPart) -> Iterator[tuple[str, bytes, float]]:
                 if content is not None and member.name.startswith(f"{part.node}/") and ".." not in member.name:
                     yield member.name, content.read(), member.mtime
     except (tarfile.TarError, OSError, EOFError) as error:
-        raise Failure(exit_codes.DATA_ERROR, f"the part of {part.node} can't be read: {error}") from None
+        raise Failure(exit_codes.DATA_ERROR, f"cannot read the report data from {part.node}: {error}") from None
 
 
 def _packed(files: Iterable[tuple[str, bytes, float]]) -> bytes:

@@ -1,6 +1,6 @@
-"""`pacekeeper console`: the web console of this node, until it is ended.
+"""The `pacekeeper console` command, which runs this node's web console in the foreground.
 
-systemd runs it as `pacekeeper-console`. It does not depend on the cluster, which may be down.
+systemd runs it as `pacekeeper-console`. It keeps working while the cluster is down.
 """
 
 from __future__ import annotations
@@ -14,48 +14,58 @@ import socket
 import sys
 from contextlib import suppress
 
-from console.privileged.process import PrivilegedProcess, say
-from console.privileged.serving import Serving, path_of, peer_of, proxy_of
-from crmd.remote_access.files import UnusableFile
-from ipc.directories import NodeDirectories
-from ipc.note import Note
+from console.privileged.main_loop import PrivilegedProcess, log_note
+from console.privileged.web_settings import WebSettings, path_of, peer_of, proxy_of
+from crmd.remote_access.credential_files import UnusableFile
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 
 PORT = 7630
-"""That of Hawk."""
+"""The default port, which is the same as Hawk's."""
 USER, NOBODY = "pacekeeper-web", "nobody"
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Serve until SIGTERM; return the exit status."""
     parser = argparse.ArgumentParser(
-        prog="pacekeeper console", description="The web console of this node, until it is ended."
+        prog="pacekeeper console", description="Run this node's web console in the foreground."
     )
-    parser.add_argument("--port", type=int, default=PORT, help="0: any that is free")
-    parser.add_argument("--address", default="", help="the one at which browsers are waited for; else all")
-    parser.add_argument("--user", help=f"the account without rights that serves the pages: {USER}, else {NOBODY}")
+    parser.add_argument(
+        "--port", type=int, default=PORT, help=f"TCP port to listen on; 0 selects a free port (default: {PORT})"
+    )
+    parser.add_argument("--address", default="", help="IP address to listen on (default: all addresses)")
+    parser.add_argument(
+        "--user", help=f"unprivileged account for the web server (default: {USER} if it exists, otherwise {NOBODY})"
+    )
     parser.add_argument(
         "--behind", type=proxy_of, metavar="ADDRESS",
-        help="of a proxy, which is believed when it says for whom it asks",
+        help="IP address of a reverse proxy whose X-Forwarded headers are trusted",
     )  # fmt: skip
-    parser.add_argument("--at", type=path_of, metavar="/PATH", help="below which the proxy has the console")
-    parser.add_argument("--node", default=socket.gethostname(), help="as for 'heartbeat start'; else the host's name")
+    parser.add_argument(
+        "--at", type=path_of, metavar="/PATH", help="URL path under which the reverse proxy serves the console"
+    )
+    parser.add_argument(
+        "--node", default=socket.gethostname(), help="name of this node in the cluster (default: the host name)"
+    )
     parser.add_argument(
         "--peer", type=peer_of, action="append", default=[], metavar="NODE=ADDRESS",
-        help="where the console of a node is, if its name does not lead there",
+        help="IP address of another node's console, if its name does not resolve; can be repeated",
     )  # fmt: skip
     options = parser.parse_args(arguments)
     user = options.user or _usual_user()
     try:
-        # Who is not root has no rights that he could give up.
+        # Only root can switch to another account.
         account = pwd.getpwnam(user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
         listener = _listen(options.address, options.port)
         reached = options.behind or "", options.at or "", dict(options.peer)
-        serving = Serving(account.pw_uid, account.pw_gid, options.node, *reached)
+        serving = WebSettings(account.pw_uid, account.pw_gid, options.node, *reached)
         privileged = PrivilegedProcess(NodeDirectories.from_environment(), listener, serving)
     except KeyError:
-        return _refuse(f"there is no user '{user}': 'crm console enable' makes {USER}; --user names another")
+        return _refuse(
+            f"there is no user '{user}': run 'crm console enable' to create {USER}, or choose another with --user"
+        )
     except (OSError, OverflowError) as error:
-        return _refuse(f"port {options.port} can't be opened: {getattr(error, 'strerror', None) or error}")
+        return _refuse(f"cannot listen on port {options.port}: {getattr(error, 'strerror', None) or error}")
     except UnusableFile as error:
         return _refuse(str(error))
     with suppress(KeyboardInterrupt):
@@ -64,7 +74,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _usual_user() -> str:
-    """Without systemd nobody has made ours."""
+    """Return the console's service account, or `nobody` if it has not been created."""
     try:
         return pwd.getpwnam(USER).pw_name
     except KeyError:
@@ -79,7 +89,7 @@ def _listen(address: str, port: int) -> socket.socket:
 
 
 def _refuse(text: str) -> int:
-    say(Note("error", "console.not_started", text))
+    log_note(Note("error", "console.not_started", text))
     return 1
 
 

@@ -1,5 +1,4 @@
-"""What the process without rights asks the privileged process by. The only thing that it has been given is this
-socket."""
+"""The client through which the web process sends requests to the privileged process."""
 
 from __future__ import annotations
 
@@ -34,89 +33,90 @@ from console.privileged.messages import (
 
 WAITING_MAX = 64
 Make = Callable[[int], Question]
-"""Makes a question with its number."""
-Told = tuple[Answer, int | None]
-"""An answer, and the descriptor that came with it."""
+"""A function that builds a request from its ID."""
+ReplyWithDescriptor = tuple[Answer, int | None]
+"""A reply and the file descriptor that accompanied it, if any."""
 _answers: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)
 
 
-class KeeperGone(Exception):
-    """The privileged process has ended, and so has this process to."""
+class PrivilegedProcessExited(Exception):
+    """Raised when the privileged process has exited. The web process must then exit too."""
 
 
 class PrivilegedClient:
-    """Questions over one socket, each with its answer."""
+    """Sends concurrent requests to the privileged process over one socket and matches the replies."""
 
     def __init__(self, channel: socket.socket) -> None:
-        """To be made within the event loop."""
+        """Create a client on the socket to the privileged process, and start reading replies.
+
+        This requires a running event loop.
+        """
         channel.setblocking(False)
         self._channel = channel
         self._last = 0
-        self._waiting: dict[int, asyncio.Future[Told]] = {}
+        self._waiting: dict[int, asyncio.Future[ReplyWithDescriptor]] = {}
         self._room = asyncio.Semaphore(WAITING_MAX)
         self._sending = asyncio.Lock()
         self.gone = asyncio.Event()
         asyncio.get_running_loop().add_reader(channel, self._receive)
 
     async def enter(self, word: str, address: str, *, looks_only: bool = False) -> LoggedIn | Refused:
-        """See `Enter`."""
-        return _about_session(await self._ask(lambda number: Enter(number, word, address, looks_only)))
+        """Log in as root with a one-time code."""
+        return _about_session(await self._call(lambda number: Enter(number, word, address, looks_only)))
 
     async def log_in(self, user: str, password: str, address: str, *, looks_only: bool = False) -> LoggedIn | Refused:
-        """See `LogIn`."""
-        return _about_session(await self._ask(lambda number: LogIn(number, user, password, address, looks_only)))
+        """Log in with a password."""
+        return _about_session(await self._call(lambda number: LogIn(number, user, password, address, looks_only)))
 
     async def use_token(self, secret: str, address: str) -> LoggedIn | Refused:
-        """See `UseToken`."""
-        return _about_session(await self._ask(lambda number: UseToken(number, secret, address)))
+        """Log in with an API token."""
+        return _about_session(await self._call(lambda number: UseToken(number, secret, address)))
 
     async def switch(self, token: str, *, looks_only: bool) -> LoggedIn | Refused:
-        """See `Switch`."""
-        return _about_session(await self._ask(lambda number: Switch(number, token, looks_only)))
+        """Turn a session's read-only mode on or off."""
+        return _about_session(await self._call(lambda number: Switch(number, token, looks_only)))
 
     async def check(self, token: str) -> LoggedIn | Refused:
-        """See `Check`."""
-        return _about_session(await self._ask(lambda number: Check(number, token)))
+        """Validate a session, renewing it if that is due."""
+        return _about_session(await self._call(lambda number: Check(number, token)))
 
     async def log_out(self, token: str) -> None:
-        """See `LogOut`."""
-        await self._ask(lambda number: LogOut(number, token))
+        await self._call(lambda number: LogOut(number, token))
 
     async def connect(self, token: str, address: str) -> socket.socket | Refused:
-        """See `Connect`."""
-        found = _handed(await self._ask(lambda number: Connect(number, token, address)))
+        """Open a controller connection with the permissions of the session's user."""
+        found = _handed(await self._call(lambda number: Connect(number, token, address)))
         return socket.socket(fileno=found) if isinstance(found, int) else found
 
     async def read(self, token: str, kind: str, name: str) -> int | Refused:
-        """See `Read`. The descriptor is the caller's."""
-        return _handed(await self._ask(lambda number: Read(number, token, kind, name)))
+        """Open a root-only file. The caller must close the returned descriptor."""
+        return _handed(await self._call(lambda number: Read(number, token, kind, name)))
 
     async def register(self, token: str) -> int | Refused:
-        """See `AskRegister`. The descriptor is the caller's."""
-        return _handed(await self._ask(lambda number: AskRegister(number, token)))
+        """Return a descriptor for the JSON list of users and sessions. The caller must close it."""
+        return _handed(await self._call(lambda number: AskRegister(number, token)))
 
     async def end(self, token: str, kind: Literal["session", "token"], name: str) -> Refused | None:
-        """See `End`. None: it has ended."""
-        answer, _ = await self._ask(lambda number: End(number, token, kind, name))
+        """Revoke a session or API token. Return None on success."""
+        answer, _ = await self._call(lambda number: End(number, token, kind, name))
         return answer if isinstance(answer, Refused) else None
 
     async def authority(self) -> int | Refused:
-        """See `ReadAuthority`. The descriptor is the caller's."""
-        return _handed(await self._ask(ReadAuthority))
+        """Open the cluster's CA certificate. The caller must close the returned descriptor."""
+        return _handed(await self._call(ReadAuthority))
 
     async def cluster_name(self) -> str:
-        """See `AskName`."""
-        answer, _ = await self._ask(AskName)
+        answer, _ = await self._call(AskName)
         return answer.cluster if isinstance(answer, Named) else ""
 
-    async def _ask(self, make: Make) -> Told:
+    async def _call(self, make: Make) -> ReplyWithDescriptor:
         async with self._room:
             self._last += 1
             number = self._last
             question = msgspec.msgpack.encode(make(number))
             if len(question) > BYTES_MAX:
-                return Refused(number, "That is too long"), None
-            future: asyncio.Future[Told] = asyncio.get_running_loop().create_future()
+                return Refused(number, "The request is too long"), None
+            future: asyncio.Future[ReplyWithDescriptor] = asyncio.get_running_loop().create_future()
             self._waiting[number] = future
             try:
                 await self._send(question)
@@ -125,14 +125,17 @@ class PrivilegedClient:
                 del self._waiting[number]
 
     async def _send(self, question: bytes) -> None:
-        """One after the other: the loop knows one who waits for room in a socket."""
+        """Send a request to the console's privileged process.
+
+        Only one request is sent at a time, because asyncio allows only one waiting writer per socket.
+        """
         async with self._sending:
             if self.gone.is_set():
-                raise KeeperGone
+                raise PrivilegedProcessExited
             try:
                 await asyncio.get_running_loop().sock_sendall(self._channel, question)
             except OSError:
-                raise KeeperGone from None
+                raise PrivilegedProcessExited from None
 
     def _receive(self) -> None:
         try:
@@ -150,25 +153,25 @@ class PrivilegedClient:
         if future is not None and not future.done():
             future.set_result((answer, descriptor))
         elif descriptor is not None:
-            os.close(descriptor)  # whoever asked has gone
+            os.close(descriptor)  # The request was cancelled.
 
     def _end(self) -> None:
         asyncio.get_running_loop().remove_reader(self._channel)
         self.gone.set()
         for future in self._waiting.values():
             if not future.done():
-                future.set_exception(KeeperGone())
+                future.set_exception(PrivilegedProcessExited())
 
 
-def _about_session(told: Told) -> LoggedIn | Refused:
-    assert isinstance(told[0], LoggedIn | Refused), "questions about sessions are answered so"
+def _about_session(told: ReplyWithDescriptor) -> LoggedIn | Refused:
+    assert isinstance(told[0], LoggedIn | Refused), "unexpected reply to a session request"
     return told[0]
 
 
-def _handed(told: Told) -> int | Refused:
-    """The descriptor that was asked for, or why there is none."""
+def _handed(told: ReplyWithDescriptor) -> int | Refused:
+    """Return the file descriptor in a reply from the privileged process, or the reply itself if it is a refusal."""
     answer, descriptor = told
     if isinstance(answer, Refused):
         return answer
-    assert descriptor is not None, "it comes with every other answer to such a question"
+    assert descriptor is not None, "a successful reply from the privileged process must include a file descriptor"
     return descriptor

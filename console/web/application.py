@@ -1,4 +1,4 @@
-"""The addresses of the console: a page and its JSON are made of the same answer."""
+"""Assembles the console's routes. Each page and its API endpoint use the same view model."""
 
 from __future__ import annotations
 
@@ -13,147 +13,152 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.order_queue import OrderQueue
-from console.answers.constraints import constraints
-from console.answers.findings import health
-from console.answers.incidents import last_incidents
-from console.answers.last_operations import events
-from console.answers.metrics import TYPE, metrics
-from console.answers.nodes import node_details, nodes
-from console.answers.overview import overview
-from console.answers.resource_details import resource_details
-from console.answers.resources import ResourceFilter, chosen, listed_rows
-from console.answers.services import chips
+from console.actions.action_queue import ActionQueue
+from console.cluster_snapshot import NEWEST, Snapshot
 from console.drafts.store import APPLY, Drafts
-from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
-from console.page_thread import Engine
-from console.picture import NEWEST, Picture
-from console.web.access import AccessRoutes
-from console.web.acting import Acting
-from console.web.clusters import Clusters
-from console.web.configuration import Configuration
-from console.web.draft_context import DraftContext
-from console.web.draft_editing import Editing
+from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
+from console.page_render_thread import PageThread
+from console.view_models.constraints import constraints
+from console.view_models.health_findings import health
+from console.view_models.incidents import last_incidents
+from console.view_models.last_operations import events
+from console.view_models.metrics import TYPE, metrics
+from console.view_models.nodes import node_details, nodes
+from console.view_models.overview import overview
+from console.view_models.resource_details import resource_details
+from console.view_models.resource_graph import resource_graph
+from console.view_models.resources import ResourceFilter, filter_resources, listed_rows
+from console.view_models.services import chips
+from console.web.access_pages import AccessRoutes
+from console.web.action_routes import ActionRoutes
+from console.web.api_documents import (
+    NodeList,
+    OperationList,
+    PlanList,
+    ServiceList,
+)
+from console.web.configuration_api import Configuration
+from console.web.draft_api import DraftApi
+from console.web.draft_editing import EditorRoutes
 from console.web.draft_pages import DraftPages
-from console.web.draft_programs import DraftPrograms
-from console.web.drill import DrillRoutes
-from console.web.elsewhere import Elsewhere
-from console.web.head_values import Head
-from console.web.history_pages import Past
+from console.web.draft_route_helpers import DraftContext
+from console.web.drill_pages import DrillRoutes
+from console.web.error_responses import API, path_of, problem
+from console.web.event_stream import stream
+from console.web.graph_layout import lay_out
+from console.web.history_pages import HistoryRoutes
 from console.web.incidents import IncidentRoutes
+from console.web.multi_cluster_page import Clusters
 from console.web.openapi import describe
-from console.web.pages import STATIC, render
-from console.web.problems import API, path_of, problem
-from console.web.request_context import context_of, place_of
-from console.web.stream import stream
-from console.web.what_if import Supposing
+from console.web.page_layout_context import Head
+from console.web.peer_status import PeerStatusRoutes
+from console.web.request_context import context_of, current_url
+from console.web.template_rendering import STATIC, render
+from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.simulation.explanation import text_lines
-
-# What the console can't do, its keys, and how programs use it.
+from manage.common.tool_error import Failure
+from manage.simulation.placement_explanation import ExplainedPlacement, text_lines
 
 
 class Help:
-    """The page for people, and the description for programs."""
+    """The routes for the Help page and the OpenAPI document."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route("/help", self._show), Route(f"{API}v1/openapi.json", self._describe)]
 
     async def _show(self, request: Request) -> Response:
         def make() -> str:
-            picture = context_of(request).watcher.picture()
-            return render("help.html", place="/help", **self._head(picture, request))
+            snapshot = context_of(request).watcher.snapshot()
+            return render("help.html", place="/help", **self._head(snapshot, request))
 
         return HTMLResponse(await self._engine.run(make))
 
     async def _describe(self, request: Request) -> Response:
-        """This description."""
+        """Return the OpenAPI description of this API."""
         found = msgspec.json.encode(describe(request.app.routes))
         return Response(found, media_type="application/json")
 
 
-# ---
-
-
-Answer = Callable[[Picture, Request], object]
-"""Makes what is told of a request; of a page: the values of its template. Raises Failure."""
+Answer = Callable[[Snapshot, Request], object]
+"""A function that builds the response data for a request. It may raise Failure."""
 
 _API = "/api/v1"
-_SCREENS = (IncidentRoutes, Clusters, Supposing, DrillRoutes, AccessRoutes, Elsewhere, Help)
-"""Those that have a module of their own, in the order in which pages name them."""
+_SCREENS = (IncidentRoutes, Clusters, SimulatorRoutes, DrillRoutes, AccessRoutes, PeerStatusRoutes, Help)
+"""The route classes that need only the page thread and the shared template values."""
 _AT_A_GLANCE = ("/", "/cluster", "/services")
-"""For these a large cluster is not read."""
+"""The paths that can be served without loading a large cluster's full CIB."""
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 
 
-def application(engine: Engine, memory: int | None = None) -> Starlette:
-    """What answers about the cluster that a visitor sees; everything but who may ask.
+def application(engine: PageThread, memory: int | None = None) -> Starlette:
+    """Create the ASGI application. `RequestGuard` must wrap it to provide authentication.
 
-    `memory`: a file in which orders outlive this process; see `Jobs`.
+    `memory` is the descriptor of the file that preserves jobs across restarts.
     """
 
-    def page(address: str, template: str, answer: Callable[[Picture, Request], dict[str, object]]) -> Route:
+    def page(address: str, template: str, answer: Callable[[Snapshot, Request], dict[str, object]]) -> Route:
         async def show(request: Request) -> Response:
-            earlier = await past.makers(request) if address == "/" else {}
+            earlier = await past.causing_versions(request) if address == "/" else {}
 
             def make() -> str:
-                picture = _picture_for(address, request)
-                return render(template, place=address, **_head(picture, request), **answer(picture, request), **earlier)
+                snapshot = _snapshot_for(address, request)
+                return render(
+                    template, place=address, **_head(snapshot, request), **answer(snapshot, request), **earlier
+                )
 
             return HTMLResponse(await engine.run(make))
 
         return Route(address, show)
 
     def data(address: str, answer: Answer) -> Route:
-        async def tell(request: Request) -> Response:
+        async def respond(request: Request) -> Response:
             def make() -> bytes:
-                return msgspec.json.encode(answer(_picture_for(address, request), request))
+                return msgspec.json.encode(answer(_snapshot_for(address, request), request))
 
             return Response(await engine.run(make), media_type="application/json")
 
-        return Route(f"{_API}{address}", tell)
+        return Route(f"{_API}{address}", respond)
 
     async def figures(request: Request) -> Response:
         visitor = context_of(request)
         follower = visitor.sight.follower if visitor.sight is not None else None
         disks = await follower.disks() if follower is not None and not follower.contact.is_lost else None
-        found = await engine.run(lambda: metrics(visitor.watcher.picture(), disks))
+        found = await engine.run(lambda: metrics(visitor.watcher.snapshot(), disks))
         return Response(found, headers={"content-type": TYPE})
 
-    drafts, undoing = Drafts(), Undoing()
-    order_queue = OrderQueue({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
-    past = Past(engine, _head, undoing)
+    drafts, undoing = Drafts(), RollbackActions()
+    order_queue = ActionQueue({APPLY: drafts.kind, UNDO_VERSION: undoing.kind, ROLL_BACK: undoing.kind}, memory=memory)
+    past = HistoryRoutes(engine, _head, undoing)
     return Starlette(
         routes=[
-            *Acting(engine, _head, order_queue).routes(),
-            *Drafting(engine, _head, drafts, order_queue).routes(),
+            *ActionRoutes(engine, _head, order_queue).routes(),
+            *DraftRoutes(engine, _head, drafts, order_queue).routes(),
             *past.routes(),
             *(route for screen in _SCREENS for route in screen(engine, _head).routes()),
-            page("/", "now.html", _now),
+            page("/", "now.html", _status_page),
             page("/resources", "resources.html", _resources),
             page("/resources/{name:path}", "resource.html", lambda p, r: {"details": resource_details(p, _name(r))}),
             page(
                 "/constraints", "constraints.html", lambda p, r: {"found": constraints(p, _text(r)), "text": _text(r)}
             ),
+            page("/graph", "graph.html", _graph),
             page("/nodes", "nodes.html", lambda p, r: {"nodes": nodes(p)}),
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
             data("/health", lambda p, r: health(p)),
-            data("/services", lambda p, r: {"state": p.glance.summary.state, "services": p.glance.services}),
-            data("/resources", lambda p, r: chosen(p, _choice(r))),
+            data("/services", lambda p, r: ServiceList(p.brief_status.summary.state, p.brief_status.services)),
+            data("/resources", lambda p, r: filter_resources(p, _choice(r))),
             data("/resources/{name}", lambda p, r: resource_details(p, _name(r))),
             data("/resources/{name}/explanation", _explanation),
             data("/constraints", lambda p, r: constraints(p, _text(r))),
-            data("/nodes", lambda p, r: {"nodes": nodes(p)}),
+            data("/nodes", lambda p, r: NodeList(nodes(p))),
             data("/nodes/{name}", lambda p, r: node_details(p, _name(r))),
-            data("/plans", lambda p, r: {"plans": p.plans}),
-            data("/operations", lambda p, r: {"operations": events(p.status)}),
+            data("/plans", lambda p, r: PlanList(p.plans)),
+            data("/operations", lambda p, r: OperationList(events(p.status))),
             Route(f"{_API}/events", stream),
             Route("/metrics", figures),
             Route("/static/{name}", _static),
@@ -162,58 +167,62 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
     )
 
 
-def _picture_for(address: str, request: Request) -> Picture:
+def _snapshot_for(address: str, request: Request) -> Snapshot:
     watcher = context_of(request).watcher
-    return watcher.overview() if address in _AT_A_GLANCE else watcher.picture()
+    return watcher.overview() if address in _AT_A_GLANCE else watcher.snapshot()
 
 
-def _head(picture: Picture, request: Request) -> dict[str, object]:
-    """What every page begins and ends with."""
-    found, contact = overview(picture), picture.contact
+def _head(snapshot: Snapshot, request: Request) -> dict[str, object]:
+    """Return the template values for the header and footer of every page."""
+    found, contact = overview(snapshot), snapshot.contact
     return {
         "overview": found,
-        "zone": picture.reading.zone,
+        "zone": snapshot.reading.zone,
         "now": int(time.time()),
         "contact": contact,
         "others": [name for name in (*found.members, *found.missing) if contact and name != contact.node],
         "port": request.scope["server"][1],
         "user": context_of(request).user,
         "visitor": context_of(request),
-        "here": place_of(request),
+        "here": current_url(request),
         "served": {getattr(route, "path", "") for route in request.app.routes},
     }
 
 
-def _now(picture: Picture, request: Request) -> dict[str, object]:
+def _status_page(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {
-        "health": health(picture),
-        "plans": [step.text for step in picture.supposed_steps if not step.blocked] if picture.is_whole else [],
-        "nodes": nodes(picture),
-        "services": chips(picture),
-        "incidents": last_incidents(picture),
-        "events": events(picture.glance, limit=NEWEST) if picture.contact is None else [],
-        "is_empty": picture.is_whole and not picture.glance.services,
+        "health": health(snapshot),
+        "plans": [step.text for step in snapshot.supposed_steps if not step.blocked] if snapshot.is_whole else [],
+        "nodes": nodes(snapshot),
+        "services": chips(snapshot),
+        "incidents": last_incidents(snapshot),
+        "events": events(snapshot.brief_status, limit=NEWEST) if snapshot.contact is None else [],
+        "is_empty": snapshot.is_whole and not snapshot.brief_status.services,
     }
 
 
-def _resources(picture: Picture, request: Request) -> dict[str, object]:
+def _resources(snapshot: Snapshot, request: Request) -> dict[str, object]:
     choice = _choice(request)
-    named = [node.name for node in picture.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
-    found = chosen(picture, choice)
+    named = [node.name for node in snapshot.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
+    found = filter_resources(snapshot, choice)
     return {
         "choice": choice,
         "chosen": found,
-        "rows": listed_rows(picture, found.resources, folds=not (choice.text or choice.state or choice.tag)),
-        "nodes": [node.name for node in picture.listing.nodes],
-        "tags": sorted(picture.listing.tags),
+        "rows": listed_rows(snapshot, found.resources, folds=not (choice.text or choice.state or choice.tag)),
+        "nodes": [node.name for node in snapshot.listing.nodes],
+        "tags": sorted(snapshot.listing.tags),
         "named": named,
     }
 
 
-def _explanation(picture: Picture, request: Request) -> dict[str, object]:
-    """Why it is where it is; with `node`: why it is there, or not."""
-    found = picture.explanation(_name(request), request.query_params.get("node", ""))
-    return {"explanation": found, "lines": text_lines(found)}
+def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
+    return {"graph": resource_graph(snapshot, _text(request)), "text": _text(request), "lay_out": lay_out}
+
+
+def _explanation(snapshot: Snapshot, request: Request) -> ExplainedPlacement:
+    """Explain a resource's placement, optionally for the node in the query string."""
+    found = snapshot.explanation(_name(request), request.query_params.get("node", ""))
+    return ExplainedPlacement(found, text_lines(found))
 
 
 def _name(request: Request) -> str:
@@ -227,12 +236,12 @@ def _text(request: Request) -> str:
 
 
 def _choice(request: Request) -> ResourceFilter:
-    """Which resources an address asks for. Raises HTTPException for what there is not to choose by."""
+    """Parse the resource filter from the query string. Raise HTTPException for an unknown parameter."""
     given = dict(request.query_params)
     unknown = sorted(set(given) - set(ResourceFilter.__struct_fields__))
     if unknown:
         known = ", ".join(ResourceFilter.__struct_fields__)
-        raise HTTPException(400, f"'{unknown[0]}' chooses nothing: expected {known}")
+        raise HTTPException(400, f"Unknown filter '{unknown[0]}': expected {known}")
     return ResourceFilter(**{name: value.strip() for name, value in given.items()})
 
 
@@ -244,7 +253,7 @@ async def _static(request: Request) -> Response:
 
 
 async def _failed(request: Request, error: Exception) -> Response:
-    """The document can't be read, or has not what was asked for."""
+    """Convert a Failure, such as an unreadable CIB or an unknown object, to an error response."""
     assert isinstance(error, Failure)
     status = _STATUS.get(error.rc, 503)
     return problem(path_of(request), status, error.text[:1].upper() + error.text[1:], "\n".join(error.details))
@@ -252,7 +261,7 @@ async def _failed(request: Request, error: Exception) -> Response:
 
 async def _refused(request: Request, error: Exception) -> Response:
     assert isinstance(error, HTTPException)
-    titles = {404: "There is no such page", 405: f"{request.method} is not possible here"}
+    titles = {404: "There is no such page", 405: f"The {request.method} method is not allowed for this URL"}
     is_told = error.detail != HTTPStatus(error.status_code).phrase
     title = error.detail if is_told else titles.get(error.status_code, error.detail)
     answer = problem(path_of(request), error.status_code, title)
@@ -261,25 +270,25 @@ async def _refused(request: Request, error: Exception) -> Response:
 
 
 async def _broken(request: Request, error: Exception) -> Response:
-    """A fault of ours; the terminal gets its details."""
-    text = "This is a fault of the console, not of the cluster. 'crm status' and 'crm cluster health' say the same."
-    return problem(path_of(request), 500, "This page could not be made", text)
+    """Return the response for an internal error. The server logs the traceback."""
+    text = "The error is in the console, not in the cluster. Use 'crm status' or 'crm cluster health' instead."
+    return problem(path_of(request), 500, "Internal console error", text)
 
 
-# The addresses of the screen 'Change': several changes as one: forms, text, wizards.
-
-
-class Drafting:
-    """Its pages, and the same for programs."""
+class DraftRoutes:
+    """The pages and API endpoints for configuration editing, drafts and wizards."""
 
     def __init__(
-        self, engine: Engine, head: Head, drafts: Drafts | None = None, order_queue: OrderQueue | None = None
+        self, engine: PageThread, head: Head, drafts: Drafts | None = None, order_queue: ActionQueue | None = None
     ) -> None:
-        """`order_queue`: the one that carries out all orders; it has to know those of `drafts`."""
+        """Create the web routes for editing the configuration.
+
+        `order_queue` is an optional existing action queue. The caller must already have registered the "apply draft"
+        action of `drafts` with that queue.
+        """
         drafts = drafts or Drafts()
-        room = DraftContext(engine, head, drafts, order_queue or OrderQueue({APPLY: drafts.kind}))
-        self._parts = (Editing(room), DraftPages(room), WizardPages(room), Configuration(room), DraftPrograms(room))
+        room = DraftContext(engine, head, drafts, order_queue or ActionQueue({APPLY: drafts.kind}))
+        self._parts = (EditorRoutes(room), DraftPages(room), WizardPages(room), Configuration(room), DraftApi(room))
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [route for part in self._parts for route in part.routes()]

@@ -1,4 +1,4 @@
-"""What all nodes know of the past: their own consoles are asked, at the same time, and who does not answer is named."""
+"""Collects history from the consoles of all nodes in parallel, and reports the nodes that do not respond."""
 
 from __future__ import annotations
 
@@ -15,105 +15,120 @@ from msgspec import Struct
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, shelves_of
-from console.page_thread import Engine
-from console.web.other_consoles import UnreachableConsole
-from console.web.problems import API
+from console.history.node_history_files import Missing, NodeArchive, end_of, own_archive, report_archives
+from console.page_render_thread import PageThread
+from console.web.error_responses import API
+from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.history.source import HistorySource
-from pengine.local_zone import zone_here
+from ipc.transport.safe_decoding import from_json
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+from manage.history.log_locations import HistorySource
+from pengine.local_timezone import process_zone
 
 Part = TypeVar("Part")
 HERE = "here"
-"""The parameter by which a console asks another one for its own part alone."""
+"""The query parameter with which one console requests only another's local data."""
 SILENT_S = 20.0
-"""So long nobody waits again for a node that is away and did not answer."""
+"""How long an offline node is skipped after it failed to respond."""
 
 
-class HistoryPlace(Struct, frozen=True):
-    """What history there is behind what a visitor sees."""
+class HistoryScope(Struct, frozen=True):
+    """The source of cluster history for a request: either the live nodes or a `crm report` archive."""
 
     node: str
-    """Whose console answers; empty for a report."""
+    """The local node. Empty for a report."""
     source: HistorySource | None
     nodes: tuple[str, ...]
-    """All that run the cluster."""
+    """All cluster nodes, excluding remote and guest nodes."""
     online: tuple[str, ...]
     now: float
-    """The end of what can be told."""
+    """The latest time for which history is available."""
     zone: tzinfo
 
 
-def place_of(visitor: RequestContext) -> HistoryPlace:
-    """What there is behind a visitor's pages; by the engine. Raises Failure."""
+def history_scope(visitor: RequestContext) -> HistoryScope:
+    """Return the nodes or the `crm report` archive from which a request reads history.
+
+    Call this in the page rendering thread. Raises Failure.
+    """
     try:
-        picture = visitor.watcher.overview()
-        glance = picture.glance
+        snapshot = visitor.watcher.overview()
+        glance = snapshot.brief_status
     except Failure:
         if visitor.sight is None:
             raise
-        # The cluster has not run since the console began: what it has left behind can be told all the same.
-        return HistoryPlace(visitor.sight.follower.contact.node, None, (), (), time.time(), zone_here())
-    source, contact = picture.reading.source, picture.contact
+        # The cluster has not run since the console started, but the local history is still readable.
+        return HistoryScope(visitor.sight.follower.contact.node, None, (), (), time.time(), process_zone())
+    source, contact = snapshot.reading.source, snapshot.contact
     nodes = [node for node in glance.nodes if node.kind == "cluster"]
-    return HistoryPlace(
+    return HistoryScope(
         contact.node if contact is not None else "", source, tuple(node.name for node in nodes),
-        tuple(node.name for node in nodes if node.online), float(picture.at) if source is not None else time.time(),
-        picture.reading.zone,
+        tuple(node.name for node in nodes if node.online), float(snapshot.at) if source is not None else time.time(),
+        snapshot.reading.zone,
     )  # fmt: skip
 
 
 class NodeParts(Struct, Generic[Part], frozen=True):
-    """The parts of all nodes, and whose are not there."""
+    """The result of a history query: the answer of each node that responded, and a list of the nodes that did not."""
 
     parts: list[Part]
     missing: list[Missing]
 
 
 class ClusterHistory:
-    """Reads what this node has kept in a thread of its own: people who look at the cluster now do not wait for it."""
+    """Queries the history of all nodes.
+
+    Local files are read in a separate thread, so that status pages are not delayed.
+    """
 
     def __init__(self) -> None:
-        self.reader = Engine()
+        self.reader = PageThread()
         self._resting = AnswerCache()
         self._silent: dict[str, tuple[float, str]] = {}
-        """Who did not answer, when, and why."""
+        """The time and reason of each node's last failed query."""
         self._report: tuple[HistorySource, list[NodeArchive]] | None = None
         self._end = 0.0
 
-    async def shelves(self, request: Request, place: HistoryPlace) -> list[NodeArchive]:
-        """What can be read here. Raises Failure, also where the visitor may not."""
+    async def local_archives(self, request: Request, place: HistoryScope) -> list[NodeArchive]:
+        """Return the history files that this console can read without asking another node.
+
+        Raise Failure if there are none or permission is denied.
+        """
         read = context_of(request).read
         if place.source is not None:
             return await self.reader.run(partial(self._in_report, place.source))
         if read is None:
-            text = f"{place.node or 'a file'} has no history: 'crm console REPORT' shows that of a report"
+            text = f"{place.node or 'a file'} has no history: use 'crm console REPORT' to view the history in a report"
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         return [await own_archive(place.node, read)]
 
-    async def whole(self, place: HistoryPlace) -> HistoryPlace:
-        """With the end of a report: its logs may go on after its last document."""
+    async def with_report_end(self, place: HistoryScope) -> HistoryScope:
+        """Extend the time range of a `crm report` archive to its last log entry, which can be later than its
+        last CIB.
+        """
         if place.source is None:
             return place
         await self.reader.run(partial(self._in_report, place.source))
         return replace(place, now=max(place.now, self._end))
 
     def _in_report(self, source: HistorySource) -> list[NodeArchive]:
-        """A report does not change, and a console has but one."""
+        """Return each node's history files from a `crm report` archive, loading them only once."""
         if self._report is None or self._report[0] is not source:
-            shelves = shelves_of(source)
+            shelves = report_archives(source)
             self._report, self._end = (source, shelves), end_of(shelves) + 1
         return self._report[1]
 
     async def ask(
-        self, request: Request, place: HistoryPlace, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
+        self, request: Request, place: HistoryScope, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
     ) -> NodeParts[Part]:
-        """The parts of all nodes. `path`: where another console tells its own as `kind`. Raises Failure."""
-        shelves = await self.shelves(request, place)
+        """Run a history query on all nodes and collect the results. Raises Failure.
+
+        The function `own` computes the result from local history files. For each other node, the result is fetched from
+        the API path `path` on that node's console, and decoded into the type `kind`.
+        """
+        shelves = await self.local_archives(request, place)
         others = [name for name in place.nodes if name not in [archive.node for archive in shelves]]
         if place.source is not None:
             lacking = [Missing(name, f"not in {place.source.name}") for name in others]
@@ -131,20 +146,20 @@ class ClusterHistory:
     async def ask_one(
         self,
         request: Request,
-        place: HistoryPlace,
+        place: HistoryScope,
         node: str,
         path: str,
         kind: type[Part],
         own: Callable[[NodeArchive], Part],
     ) -> Part:
-        """What one node tells. Raises Failure."""
-        archive = next((each for each in await self.shelves(request, place) if each.node == node), None)
+        """Query the history of one node, locally or through its console. Raises Failure."""
+        archive = next((each for each in await self.local_archives(request, place) if each.node == node), None)
         if archive is not None:
             return await self.reader.run(partial(own, archive))
         ask = context_of(request).ask
         if node not in place.nodes or place.source is not None or ask is None or HERE in request.query_params:
             near = did_you_mean(node, place.nodes)
-            raise Failure(exit_codes.NO_SUCH, f"nothing of node '{node}' is known here{near}")
+            raise Failure(exit_codes.NO_SUCH, f"no history is available for node '{node}'{near}")
         return _decoded(node, await ask(node, path), kind)
 
     async def _own(
@@ -159,16 +174,16 @@ class ClusterHistory:
                     lacking.append(Missing(archive.node, error.text))
             return NodeParts(parts, lacking)
 
-        return await self.reader.run(lambda: self._resting.of(path, read))
+        return await self.reader.run(lambda: self._resting.get(path, read))
 
     async def _other(
         self, visitor: RequestContext, node: str, path: str, kind: type[Part], *, is_there: bool
     ) -> NodeParts[Part]:
-        """One part, or why there is none."""
+        """Query another node's console, and return its result or the reason for the failure."""
         since, why = self._silent.get(node, (0.0, ""))
         if not is_there and time.monotonic() - since < SILENT_S:
             return NodeParts([], [Missing(node, why)])
-        assert visitor.ask is not None, "whoever can read on a node can ask the others"
+        assert visitor.ask is not None, "a console that runs on a cluster node must be able to query the other nodes"
         try:
             found = _decoded(node, await visitor.ask(node, path), kind)
         except Failure as error:
@@ -183,38 +198,42 @@ def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:
     try:
         return from_json(answer, kind)
     except msgspec.MsgspecError as error:
-        raise Failure(exit_codes.PROTOCOL, f"the answer of {node} can't be read: {error}") from None
+        raise Failure(exit_codes.PROTOCOL, f"cannot decode the response from {node}: {error}") from None
 
 
 def path_here(path: str, **given: object) -> str:
-    """Where another console tells its own part."""
+    """Return the API path that asks another node's console for only that node's history."""
     asked = {name: value for name, value in given.items() if value not in ("", None)}
     return f"{API}v1/{path}?{urlencode({**asked, HERE: 1})}"
 
 
-# What took long to find out is told again for a while: pages that follow the cluster ask at each of its changes.
+# Expensive results are cached, because live pages request them again after every cluster change.
 
 
 Value = TypeVar("Value")
 RESTS = 10
-"""So many times as long as a processor was busy with it."""
+"""The cache lifetime of a result, as a multiple of the CPU time needed to compute it."""
 LONG_S = 0.1
-"""What took less is found out each time."""
+"""Results that need less CPU time than this are not cached."""
 KEPT_MAX = 16
 
 
 class AnswerCache:
-    """It belongs to one thread."""
+    """Caches query results. The longer a result took to compute, the longer it is kept. It is not thread-safe."""
 
     def __init__(
         self, clock: Callable[[], float] = time.monotonic, busy: Callable[[], float] = time.thread_time
     ) -> None:
-        """`busy`: how long this thread has used a processor."""
+        """Create an empty result cache.
+
+        The function `busy` returns the thread's CPU time. The cache uses it to measure how long each result took to
+        compute, and keeps expensive results longer.
+        """
         self._clock, self._busy = clock, busy
         self._known: dict[Hashable, tuple[float, object]] = {}
 
-    def of(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
-        """The value of this name, which may be as old as that."""
+    def get(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
+        """Return the cached value for `name`, or compute it with `find_out` if it is missing or expired."""
         until, known = self._known.get(name, (0.0, None))
         if self._clock() < until:
             return cast("Value", known)

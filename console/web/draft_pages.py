@@ -1,4 +1,4 @@
-"""The pages of drafts: all that somebody has, and one with its changes, its problems and what it leads to."""
+"""The pages that list a user's drafts and show a draft's changes, problems and preview."""
 
 from __future__ import annotations
 
@@ -10,40 +10,39 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
-from cib.catalogue.objects import OBJECTS
-from console.drafts.browser_copy import BrowserCopy, bring_back, kept_of
+from cib.catalogue.object_kinds import OBJECTS
+from console.cluster_snapshot import Snapshot
+from console.drafts.browser_backup import BrowserCopy, browser_backup, restore_draft
+from console.drafts.delete_and_revert import remove, revert
 from console.drafts.editing import SETS
-from console.drafts.removing import leave, remove
-from console.drafts.store import order_to_apply
-from console.picture import Picture
-from console.web.bodies import form_of
-from console.web.confirming import PATIENCE_S, needs_login
-from console.web.draft_context import PLACE, DraftContext, reasons, status_of
+from console.drafts.store import apply_request
+from console.web.action_confirmation import PATIENCE_S, needs_login
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons, status_of
+from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
-from ipc.decoding import from_json
-from ipc.limits import CONFIGURATION_BYTES_MAX
+from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from ipc.transport.safe_decoding import from_json
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.tool_error import Failure
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import select
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
 
 LISTED_MAX = 500
 COMPARED_MAX = 5
-"""So many of somebody's drafts are compared with what holds now where all are listed: that takes a while for each."""
+"""The number of drafts checked for conflicts in the list. Each check requires a slow merge."""
 
 
 class DraftPages:
-    """The addresses."""
+    """The routes for listing, reviewing and restoring drafts."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application. What a page asks for is done by POST alone."""
         return [
             self._room.route(PLACE, self._all, "GET"),
-            self._room.route(PLACE, self._bring_back, "POST"),
+            self._room.route(PLACE, self._restore, "POST"),
             self._room.route(f"{PLACE}/{{draft}}", self._one, "GET"),
             self._room.route(f"{PLACE}/{{draft}}", self._do, "POST"),
             self._room.route(f"{PLACE}/{{draft}}/add", self._all, "GET"),
@@ -51,25 +50,32 @@ class DraftPages:
         ]
 
     async def _all(self, request: Request) -> Response:
-        """What somebody has begun, and what there is to change."""
+        """Show the user's drafts and the objects that can be edited."""
         text = request.query_params.get("text", "").strip()
 
-        def make(picture: Picture) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             draft = self._room.draft(request) if "draft" in request.path_params else None
-            copy = picture.copy if draft is None else draft.view(picture.copy.base).copy
+            copy = snapshot.copy if draft is None else draft.view(snapshot.copy.base).copy
             found = [each for each in select(copy, []) if text.lower() in object_id(each).lower()]
             objects: dict[str, list[str]] = {}
             for element in sorted(found[:LISTED_MAX], key=lambda each: each.tag == "node"):
                 if kind_of(element) not in SETS:
                     objects.setdefault(kind_of(element), []).append(object_id(element))
             drafts = [
-                {"id": each.name, "names": each.stage.names, "used": each.used, "applied": each.is_applied,
-                 "clashes": place < COMPARED_MAX and len(each.view(picture.copy.base).clashes)}
-                for place, each in enumerate(self._room.drafts.of(context_of(request).user) if draft is None else ())
-            ]  # fmt: skip
+                {
+                    "id": each.name,
+                    "names": each.stage.names,
+                    "used": each.used,
+                    "applied": each.is_applied,
+                    "clashes": place < COMPARED_MAX and len(each.view(snapshot.copy.base).clashes),
+                }
+                for place, each in enumerate(
+                    self._room.drafts.for_user(context_of(request).user) if draft is None else ()
+                )
+            ]
             return self._room.page(
                 request,
-                picture,
+                snapshot,
                 "drafts.html",
                 drafts=drafts,
                 objects=objects,
@@ -77,14 +83,14 @@ class DraftPages:
                 more=len(found) - LISTED_MAX,
                 text=text,
                 draft=draft.name if draft is not None else "",
-                thrown=self._room.drafts.thrown(request.query_params.get("thrown", ""), context_of(request).user),
+                thrown=self._room.drafts.discarded(request.query_params.get("thrown", ""), context_of(request).user),
             )
 
         return await self._room.run(request, make)
 
     async def _one(self, request: Request) -> Response:
         name = request.path_params["draft"]
-        if "." in name:  # what an order to apply it is about
+        if "." in name:  # Links from an apply action use DRAFT.STAGE.
             return RedirectResponse(f"{PLACE}/{quote(name.partition('.')[0])}", 303)
         try:
             return await self._shown(request)
@@ -92,14 +98,14 @@ class DraftPages:
             if error.rc != exit_codes.NO_SUCH:
                 raise
         return await self._room.run(
-            request, lambda picture: self._room.page(request, picture, "draftgone.html", 404, name=name)
+            request, lambda snapshot: self._room.page(request, snapshot, "draftgone.html", 404, name=name)
         )
 
     async def _shown(self, request: Request, refused: Failure | LanguageError | None = None) -> Response:
-        """The draft as it is, with what it leads to. `refused`: what was not done, and why."""
-        await self._room.know_draft(request)
+        """Render a draft with its preview. `refused` is an error from the user's last request."""
+        await self._room.preload_draft_agents(request)
         shown, why_not = None, list[str]()
-        told = await self._room.run(request, lambda picture: self._room.told(request, picture))
+        told = await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot))
         can_apply = bool(told.names and not told.contradictions)
         try:
             shown = await self._room.effects(request, PATIENCE_S) if can_apply else None
@@ -107,29 +113,29 @@ class DraftPages:
             why_not = reasons(error)
         is_waiting = can_apply and shown is None and not why_not
 
-        def make(picture: Picture) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             draft = self._room.draft(request)
             return self._room.page(
-                request, picture, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
+                request, snapshot, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
                 shown=shown, why_not=why_not, refused=reasons(refused) if refused is not None else [],
                 login_is_old=shown is not None and needs_login(context_of(request), shown),
-                order=order_to_apply(draft) if is_waiting else None, again=is_waiting,
-                kept=msgspec.json.encode(kept_of(draft)).decode(),
+                order=apply_request(draft) if is_waiting else None, again=is_waiting,
+                kept=msgspec.json.encode(browser_backup(draft)).decode(),
             )  # fmt: skip
 
         return await self._room.run(request, make)
 
     async def _do(self, request: Request) -> Response:
-        """Undo, redo, decide, leave an object as it was, remove one, or throw all away."""
+        """Handle a button on a draft's page: undo, redo, resolve, revert, remove, discard or restore."""
         given = await form_of(request)
 
-        def work(picture: Picture) -> str:
+        def work(snapshot: Snapshot) -> str:
             if given.get("do") == "back":
-                self._room.drafts.have_back(request.path_params["draft"], context_of(request).user)
-            draft, now, name = self._room.draft(request), picture.copy.base, given.get("name", "")
+                self._room.drafts.restore(request.path_params["draft"], context_of(request).user)
+            draft, now, name = self._room.draft(request), snapshot.copy.base, given.get("name", "")
             match given.get("do"):
                 case "back":
-                    pass  # that was all
+                    pass  # The draft was restored above.
                 case "undo":
                     draft.undo()
                 case "redo":
@@ -137,14 +143,14 @@ class DraftPages:
                 case "decide":
                     draft.decide(now, name, given.get("whose", ""))
                 case "leave":
-                    draft.change(now, f"{name} as it was", lambda copy: leave(copy, name))
+                    draft.change(now, f"{name} reverted", lambda copy: revert(copy, name))
                 case "remove":
                     draft.change(now, f"{name} removed", lambda copy: remove(copy, name))
                 case "drop":
                     self._room.drafts.drop(draft.name, draft.user)
                     return f"{PLACE}?thrown={quote(draft.name)}"
                 case other:
-                    raise HTTPException(400, f"'{other}' can't be done with a draft")
+                    raise HTTPException(400, f"Unknown draft operation '{other}'")
             return f"{PLACE}/{quote(draft.name)}"
 
         try:
@@ -153,27 +159,27 @@ class DraftPages:
             return await self._shown(request, error)
 
     async def _download(self, request: Request) -> Response:
-        def make(picture: Picture) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             draft = self._room.draft(request)
             headers = {"content-disposition": f'attachment; filename="draft-{draft.name}.crm"'}
-            return Response(kept_of(draft).lines, media_type="text/plain", headers=headers)
+            return Response(browser_backup(draft).lines, media_type="text/plain", headers=headers)
 
         return await self._room.run(request, make)
 
-    async def _bring_back(self, request: Request) -> Response:
-        """A draft that only the browser has any more."""
+    async def _restore(self, request: Request) -> Response:
+        """Restore a draft from the browser's backup."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         try:
             kept = from_json(given.get("kept", ""), BrowserCopy)
         except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"This is no draft that a browser has kept: {error}") from None
+            raise HTTPException(400, f"Invalid draft backup: {error}") from None
 
-        def make(picture: Picture) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             try:
-                draft = bring_back(self._room.drafts, kept, context_of(request).user, picture.copy.base)
+                draft = restore_draft(self._room.drafts, kept, context_of(request).user, snapshot.copy.base)
             except (Failure, LanguageError) as error:
                 return self._room.page(
-                    request, picture, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines
+                    request, snapshot, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines
                 )
             return RedirectResponse(f"{PLACE}/{draft.name}", 303)
 

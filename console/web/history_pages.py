@@ -1,4 +1,4 @@
-"""The screen 'History': what the cluster did and who changed it, told by all nodes; taking a change back."""
+"""Routes for the History pages: events, logs, transitions and configuration versions."""
 
 from __future__ import annotations
 
@@ -11,28 +11,31 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.answers.last_operations import events
-from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
-from console.page_thread import Engine
-from console.picture import Picture
-from console.web.asked_time import frame_in, kinds_in
-from console.web.cluster_history import HistoryPlace
-from console.web.head_values import Head
-from console.web.history import HistoryAnswers, ReportDownload
-from console.web.pages import render
-from console.web.problems import API, problem
+from console.cluster_snapshot import Snapshot
+from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
+from console.page_render_thread import PageThread
+from console.view_models.last_operations import events
+from console.web.api_documents import (
+    TransitionList,
+)
+from console.web.cluster_history import HistoryScope
+from console.web.error_responses import API, problem
+from console.web.history import HistoryQueries, ReportDownload
+from console.web.history_query import kinds_in, requested_range
+from console.web.page_layout_context import Head
 from console.web.request_context import context_of
+from console.web.template_rendering import render
 from ipc import exit_codes
-from manage.ground.failure import Failure
+from manage.common.tool_error import Failure
 from manage.history.timeline import KINDS
 
 HISTORY = "/history"
 FRAMES = (("1h", "hour"), ("12h", "12 hours"), ("24h", "24 hours"), ("7d", "week"))
-"""Time frames that are chosen by one click."""
-VIEWS = (("everything", ""), ("what went wrong", "failure,fencing,node,trouble"), ("who changed what", "change"))
-"""And what of them."""
+"""The preset time ranges."""
+VIEWS = (("all events", ""), ("problems", "failure,fencing,node,trouble"), ("configuration changes", "change"))
+"""The preset event filters."""
 NO_FILES = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.UNIMPLEMENTED)
-"""Nothing but the status tells this visitor what was."""
+"""The errors after which the page falls back to the operation history in the CIB."""
 _STATUS = {
     exit_codes.NO_SUCH: 404,
     exit_codes.USAGE: 400,
@@ -45,19 +48,17 @@ Asked = Callable[[Request], Awaitable[object]]
 Values = dict[str, object]
 
 
-class Past:
-    """Its pages, and the same for programs."""
+class HistoryRoutes:
+    """The pages and API endpoints for cluster history."""
 
-    def __init__(self, engine: Engine, head: Head, undoing: Undoing) -> None:
-        """`undoing`: makes the orders that are given here, for the desk."""
+    def __init__(self, engine: PageThread, head: Head, undoing: RollbackActions) -> None:
         self._engine, self._head = engine, head
-        self._history = HistoryAnswers(engine, undoing)
+        self._history = HistoryQueries(engine, undoing)
 
     def routes(self) -> list[Route]:
-        """For the application."""
         asked, decision = self._history, "/transitions/{decision}"
         return [
-            Route(HISTORY, self._story),
+            Route(HISTORY, self._timeline),
             Route(f"{HISTORY}/log", self._page("history_log.html", self._lines)),
             Route(f"{HISTORY}/versions", self._page("history_versions.html", self._versions)),
             Route(f"{HISTORY}/versions/{{version}}", self._page("history_version.html", self._changes)),
@@ -65,19 +66,21 @@ class Past:
             Route(f"{HISTORY}{decision}/why", _chosen),
             Route(f"{HISTORY}{decision}/{{resource:path}}", self._page("history_then.html", self._then)),
             Route(f"{API}v1/report", self._report),
-            _data("/history", asked.story),
+            _data("/history", asked.timeline),
             _data("/log", asked.lines),
             _data("/transitions", self._transitions),
             _data(decision, asked.decision),
-            _data(f"{decision}/explanation/{{resource:path}}", asked.then),
+            _data(f"{decision}/explanation/{{resource:path}}", asked.past_placement),
             _data("/versions", asked.versions),
             _data("/versions/{version}/changes", asked.changes),
             _data("/versions/{version}/documents", asked.documents),
         ]
 
-    async def makers(self, request: Request) -> Values:
-        """What the first page tells of the past."""
-        return {"makers": await self._history.makers(request)}
+    async def causing_versions(self, request: Request) -> Values:
+        """Return the template values that link problems on the Status page to the configuration changes that caused
+        them.
+        """
+        return {"makers": await self._history.causing_versions(request)}
 
     def _page(self, template: str, make: Callable[[Request], Awaitable[Values]]) -> Callable[..., Awaitable[Response]]:
         async def show(request: Request) -> Response:
@@ -90,26 +93,26 @@ class Past:
 
     async def _show(self, request: Request, template: str, values: Values) -> Response:
         def make() -> Response:
-            picture = context_of(request).watcher.picture()
-            return HTMLResponse(render(template, place=HISTORY, **{**self._head(picture, request), **values}))
+            snapshot = context_of(request).watcher.snapshot()
+            return HTMLResponse(render(template, place=HISTORY, **{**self._head(snapshot, request), **values}))
 
         return await self._engine.run(make)
 
-    async def _story(self, request: Request) -> Response:
+    async def _timeline(self, request: Request) -> Response:
         place = await self._history.place(request)
         values: Values = {"story": None, "why_not": "", "events": [], **_asked(request, place)}
         try:
-            values["story"] = await self._history.story(request)
+            values["story"] = await self._history.timeline(request)
         except Failure as error:
             if error.rc not in NO_FILES:
                 return _refusal(request, error)
             values["why_not"] = error.text
-            values["events"] = await self._engine.run(lambda: _operations(context_of(request).watcher.picture()))
+            values["events"] = await self._engine.run(lambda: _operations(context_of(request).watcher.snapshot()))
         return await self._show(request, "history.html", values)
 
     async def _lines(self, request: Request) -> Values:
         place = await self._history.place(request)
-        since, until = frame_in(request, place)
+        since, until = requested_range(request, place)
         return {
             "found": await self._history.lines(request),
             "since": since,
@@ -127,13 +130,13 @@ class Past:
     async def _changes(self, request: Request) -> Values:
         found = await self._history.changes(request)
         orders = {order.action: order for order in found.orders}
-        return {"found": found, "take_back": orders.get(TAKE_BACK), "go_back": orders.get(GO_BACK)}
+        return {"found": found, "take_back": orders.get(UNDO_VERSION), "go_back": orders.get(ROLL_BACK)}
 
     async def _decision(self, request: Request) -> Values:
         return {"found": await self._history.decision(request)}
 
     async def _then(self, request: Request) -> Values:
-        return {"found": await self._history.then(request)}
+        return {"found": await self._history.past_placement(request)}
 
     async def _report(self, request: Request) -> Response:
         try:
@@ -145,16 +148,16 @@ class Past:
         headers = {"content-disposition": f'attachment; filename="{found.name}"'}
         return Response(found.content, media_type="application/gzip", headers=headers)
 
-    async def _transitions(self, request: Request) -> Values:
-        """The time line without all else."""
-        story = await self._history.story(request)
+    async def _transitions(self, request: Request) -> TransitionList:
+        """Return only the transitions in the timeline."""
+        story = await self._history.timeline(request)
         told = [one for one in story.happenings if one.kind == "transition"]
-        return {"transitions": told, "since": story.since, "more": story.more, "missing": story.missing}
+        return TransitionList(told, story.since, story.more, story.missing)
 
 
-def _asked(request: Request, place: HistoryPlace) -> Values:
-    """What the form of the time line shows."""
-    since, until = frame_in(request, place)
+def _asked(request: Request, place: HistoryScope) -> Values:
+    """Return the template values for the timeline's filter form."""
+    since, until = requested_range(request, place)
     given = request.query_params
     return {
         "since": since,
@@ -173,30 +176,30 @@ def _asked(request: Request, place: HistoryPlace) -> Values:
     }
 
 
-def _last_night(place: HistoryPlace) -> tuple[int, int]:
-    """From six in the evening to eight in the morning; the one that goes on, or the last."""
+def _last_night(place: HistoryScope) -> tuple[int, int]:
+    """Return the current or most recent period from 18:00 to 08:00."""
     now = datetime.fromtimestamp(place.now, place.zone)
     evening = now.replace(hour=18, minute=0, second=0, microsecond=0) - timedelta(days=now.hour < 18)
     return int(evening.timestamp()), int((evening + timedelta(hours=14)).timestamp())
 
 
 def _given(request: Request, *names: str) -> str:
-    """A part of the address, for links that change the rest; behind a '&' where there is any."""
+    """Return the named query parameters with a leading '&', for links that preserve them."""
     found = [(name, value) for name, value in request.query_params.multi_items() if name in names and value]
     return f"&{urlencode(found)}" if found else ""
 
 
-def _local(at: float, place: HistoryPlace) -> str:
-    """As a field for a time has it."""
+def _local(at: float, place: HistoryScope) -> str:
+    """Format a time for a datetime-local input."""
     return datetime.fromtimestamp(int(at), place.zone).strftime("%Y-%m-%dT%H:%M:%S")
 
 
-def _operations(picture: Picture) -> object:
-    return events(picture.status, limit=_EVENTS_MAX)
+def _operations(snapshot: Snapshot) -> object:
+    return events(snapshot.status, limit=_EVENTS_MAX)
 
 
 async def _chosen(request: Request) -> Response:
-    """From a form to the address of what was chosen in it."""
+    """Handle the form that asks why a resource was placed, by redirecting to the selected resource's explanation."""
     given, decision = request.query_params, request.path_params["decision"]
     node = given.get("node", "")
     address = f"{HISTORY}/transitions/{_part(decision)}/{_part(given.get('resource', ''))}"
@@ -208,14 +211,14 @@ def _part(name: str) -> str:
 
 
 def _data(address: str, answer: Asked) -> Route:
-    async def tell(request: Request) -> Response:
+    async def respond(request: Request) -> Response:
         try:
             found = await answer(request)
         except Failure as error:
             return _refusal(request, error)
         return Response(msgspec.json.encode(found), media_type="application/json")
 
-    return Route(f"{API}v1{address}", tell)
+    return Route(f"{API}v1{address}", respond)
 
 
 def _refusal(request: Request, error: Failure) -> Response:

@@ -1,4 +1,4 @@
-"""Takes connections from a port: how many there are counts before TLS begins, and before anything is read."""
+"""Accepts TCP connections and enforces connection limits before the TLS handshake."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ import socket
 from uvicorn import Server
 
 from console.web.connection_limits import Caller, ConnectionLimits
-from console.web.server import PatientProtocol
-from crmd.remote_access.limits import block_of
+from console.web.server import HeaderTimeoutProtocol
+from crmd.remote_access.login_limits import block_of
 
 HANDSHAKE_S = 10.0
 SHUTDOWN_S = 1.0
 PAUSE_S = 0.1
-"""When no descriptor is left for another connection."""
+"""The delay after a failed accept, for example when file descriptors are exhausted."""
 _HEAD_BYTES = 16 << 10
 _HOST = re.compile(rb"\r\nhost: *([\w.:\[\]-]{1,260})\r\n", re.IGNORECASE)
 
 
-async def let_callers_in(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
-    """Hand each connection to a server that runs without a port of its own, until cancelled."""
+async def accept_connections(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
+    """Accept connections and pass them to the HTTP server until cancelled."""
     listener.setblocking(False)
     loop = asyncio.get_running_loop()
     greeting: set[asyncio.Task[None]] = set()
@@ -31,26 +31,26 @@ async def let_callers_in(listener: socket.socket, server: Server, callers: Conne
         except OSError:
             await asyncio.sleep(PAUSE_S)
             continue
-        caller = callers.comes(block_of(str(address[0])))
+        caller = callers.admit(block_of(str(address[0])))
         if caller is None:
             accepted.close()
             continue
-        task = asyncio.create_task(_greet(accepted, server, caller))
+        task = asyncio.create_task(_attach(accepted, server, caller))
         greeting.add(task)
         task.add_done_callback(greeting.discard)
 
 
-async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> None:
-    """Have the server answer; TLS has to begin within a time."""
+async def _attach(accepted: socket.socket, server: Server, caller: Caller) -> None:
+    """Attach a connection to the server with a TLS handshake timeout. Redirect plain HTTP to HTTPS."""
     config = server.config
-    protocol = PatientProtocol(config, server.server_state, {}, caller=caller)
+    protocol = HeaderTimeoutProtocol(config, server.server_state, {}, caller=caller)
     loop = asyncio.get_running_loop()
     try:
         if config.ssl is None:
             await loop.connect_accepted_socket(lambda: protocol, accepted)
-        elif await _speaks_plainly(accepted):
-            await _lead_to_https(accepted)
-            caller.leaves()
+        elif await _is_plain_http(accepted):
+            await _redirect_to_https(accepted)
+            caller.release()
             accepted.close()
         else:
             await loop.connect_accepted_socket(
@@ -58,12 +58,12 @@ async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> Non
                 ssl_handshake_timeout=HANDSHAKE_S, ssl_shutdown_timeout=SHUTDOWN_S,
             )  # fmt: skip
     except OSError:
-        caller.leaves()
+        caller.release()
         accepted.close()
 
 
-async def _speaks_plainly(accepted: socket.socket) -> bool:
-    """Whether a request comes in the place of TLS. Raises OSError, also where nothing comes in time."""
+async def _is_plain_http(accepted: socket.socket) -> bool:
+    """Return whether the client sent plain HTTP instead of TLS. Raise OSError on an error or timeout."""
     loop, readable = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(accepted, readable.set)
     try:
@@ -73,8 +73,8 @@ async def _speaks_plainly(accepted: socket.socket) -> bool:
     return accepted.recv(1, socket.MSG_PEEK).isalpha()
 
 
-async def _lead_to_https(accepted: socket.socket) -> None:
-    """To the first page at the same name. Raises OSError."""
+async def _redirect_to_https(accepted: socket.socket) -> None:
+    """Redirect a plain HTTP request to the HTTPS start page on the same host. Raises OSError."""
     loop = asyncio.get_running_loop()
     host = _HOST.search(await loop.sock_recv(accepted, _HEAD_BYTES))
     head = b"307 Temporary Redirect\r\nLocation: https://%s/" % host[1] if host is not None else b"400 Bad Request"

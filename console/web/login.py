@@ -1,5 +1,4 @@
-"""Who is let in to the console of a node: whoever the privileged process knows, by password, session, token or one-time
-address."""
+"""Authenticates requests to a node's console by password, session cookie, API token or one-time link."""
 
 from __future__ import annotations
 
@@ -19,75 +18,81 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import LoggedIn, Refused
 from console.privileged.sessions import VALID_S
-from console.web.account import Revocation
-from console.web.bodies import form_of
-from console.web.own_login import ENTER, cookie_of
-from console.web.pages import render
-from console.web.problems import API, path_of, problem
-from console.web.request_context import RequestContext, place_of
-from console.web.subjects import COOKIE, Subjects
+from console.web.cluster_subscriptions import COOKIE, Subscriptions
+from console.web.error_responses import API, path_of, problem
+from console.web.local_login import ENTER, cookie_of
+from console.web.request_bodies import form_of
+from console.web.request_context import RequestContext, current_url
+from console.web.session_revocation import Revocation
+from console.web.template_rendering import render
 from ipc import exit_codes
 
 LOGIN, LOGOUT = "/login", "/logout"
 LOOK = "/look"
-"""Switches a session to looking only, and back."""
+"""The path that turns a session's read-only mode on or off."""
 METRICS = "/metrics"
 _WITHOUT_TLS = (
-    "The proxy says that this page was asked for by http://, over which a browser keeps no login and everybody on the "
-    "way reads passwords. Open it by https://; the proxy needs a certificate for that. An address of "
-    "'crm console open' is not used up."
+    "The proxy reports that this page was requested over http://. Passwords would travel unencrypted, "
+    "and the browser would discard the session cookie. Configure a certificate on the proxy and use "
+    "https://. If you opened a single-use login link from 'crm console open', this attempt did not use "
+    "it up."
 )
 
 
 class NodeAuthenticator:
-    """Asks the privileged process about everybody."""
+    """Authenticates each request through the privileged process."""
 
-    def __init__(self, privileged: PrivilegedClient, subjects: Subjects) -> None:
+    def __init__(self, privileged: PrivilegedClient, subjects: Subscriptions) -> None:
         self._privileged, self._subjects = privileged, subjects
-        self._programs = Programs(privileged)
+        self._programs = ApiSessions(privileged)
         self._farewells = Logouts(privileged)
 
-    async def let_in(self, request: Request) -> RequestContext | Response:
-        """See `Authenticator`."""
+    async def authenticate(self, request: Request) -> RequestContext | Response:
         path, token = path_of(request), cookie_of(request, COOKIE)
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
-            return problem(path, 403, "Nobody can log in without HTTPS", _WITHOUT_TLS)
+            return problem(path, 403, "Logging in requires HTTPS", _WITHOUT_TLS)
         if path.startswith(ENTER) and request.method == "GET":
             return await self._answered(await self._enter(request, path.removeprefix(ENTER), token), "/")
         if path == LOGIN:
             return await self._log_in(request, token)
         if path == LOGOUT and request.method == "POST":
             await self._log_out(request, token)
-            return RedirectResponse(LOGIN, 303, {"set-cookie": _kept("", 0)})
+            return RedirectResponse(LOGIN, 303, {"set-cookie": _session_cookie("", 0)})
         if path == LOOK and request.method == "POST":
             return await self._switch(request, token)
         if "authorization" in request.headers:
-            known = await self._programs.known(request, address_of(request))
+            known = await self._programs.authenticate(request, address_of(request))
             if not isinstance(known, LoggedIn):
                 return _refusal(request, known)
-            return await self._subjects.visitor(known, known.token, address_of(request))
+            return await self._subjects.request_context(known, known.token, address_of(request))
         found = await self._privileged.check(token) if token else None
         if path == ASKED:
             has_ended = isinstance(found, Refused) and found.reason == "ended"
-            return problem(path, 410, "This login was ended") if has_ended else Response(status_code=204)
+            return problem(path, 410, "This session was revoked") if has_ended else Response(status_code=204)
         if not isinstance(found, LoggedIn):
             return _refusal(request, None)
-        visitor = await self._subjects.visitor(found, found.token or token, address_of(request))
-        self._farewells.meet(found, found.token or token, visitor)
-        visitor = replace(visitor, here=place_of(request))
-        return replace(visitor, cookie=_kept(found.token, VALID_S)) if found.token else visitor
+        visitor = await self._subjects.request_context(found, found.token or token, address_of(request))
+        self._farewells.check_with_peers(found, found.token or token, visitor)
+        visitor = replace(visitor, here=current_url(request))
+        return replace(visitor, cookie=_session_cookie(found.token, VALID_S)) if found.token else visitor
 
     async def _enter(self, request: Request, word: str, token: str) -> LoggedIn | Refused:
-        looks_only = await self._looks_only(request, token, "root")
+        looks_only = await self._starts_read_only(request, token, "root")
         return await self._privileged.enter(word, address_of(request), looks_only=looks_only)
 
-    async def _looks_only(self, request: Request, token: str, user: str) -> bool:
-        """How a session begins: as the one that it follows, where somebody logs in again to do something."""
+    async def _starts_read_only(self, request: Request, token: str, user: str) -> bool:
+        """Return whether a new session starts in read-only mode.
+
+        A user who logs in again keeps the previous session's mode. Otherwise sessions on phones start read-only.
+        """
         known = await self._privileged.check(token) if token else None
         return known.looks_only if isinstance(known, LoggedIn) and known.user == user else is_phone(request)
 
     async def _log_in(self, request: Request, token: str) -> Response:
-        """By a password. Root has none: he gives the address that `crm console open` has printed, and stays here."""
+        """Show or process the login form.
+
+        To log in as root, the user pastes the one-time link printed by `crm console open` into the password field.
+        """
         if request.method != "POST":
             to = _own_path(request.query_params.get("to", "/"))
             known = await self._privileged.check(token) if token else None
@@ -100,7 +105,7 @@ class NodeAuthenticator:
         if user == "root" and ENTER in password:
             answer = await self._enter(request, password.strip().partition(ENTER)[2], token)
         else:
-            looks_only = await self._looks_only(request, token, user)
+            looks_only = await self._starts_read_only(request, token, user)
             answer = await self._privileged.log_in(user, password, address_of(request), looks_only=looks_only)
         return await self._answered(answer, _own_path(form.get("to", "/")), user)
 
@@ -108,9 +113,9 @@ class NodeAuthenticator:
         known = await self._privileged.check(token)
         if not isinstance(known, LoggedIn):
             return
-        visitor = await self._subjects.visitor(known, token, address_of(request))
+        visitor = await self._subjects.request_context(known, token, address_of(request))
         await self._privileged.log_out(token)
-        self._farewells.leave(known, visitor)
+        self._farewells.broadcast(known, visitor)
 
     async def _switch(self, request: Request, token: str) -> Response:
         form = await _form(request)
@@ -122,9 +127,9 @@ class NodeAuthenticator:
         return await self._answered(answer, _own_path(form.get("to", "/")))
 
     async def _answered(self, answer: LoggedIn | Refused, to: str, user: str = "") -> Response:
-        """On to the page that was asked for, or the form again."""
+        """Redirect to the requested page after a successful login, or show the form with the error."""
         if isinstance(answer, LoggedIn):
-            return RedirectResponse(to, 303, {"set-cookie": _kept(answer.token, VALID_S)})
+            return RedirectResponse(to, 303, {"set-cookie": _session_cookie(answer.token, VALID_S)})
         page = await self._page(to, user, answer.text, 429 if answer.reason == "wait" else 403)
         if answer.wait_s:
             page.headers["retry-after"] = str(answer.wait_s)
@@ -136,48 +141,56 @@ class NodeAuthenticator:
 
 
 def address_of(request: Request) -> str:
-    """Where the browser is."""
+    """Return the client's IP address."""
     return request.client.host.removeprefix("::ffff:") if request.client is not None else ""
 
 
 def _comes_without_tls(request: Request) -> bool:
-    """Whether the browser would drop the cookie, which is `Secure`.
+    """Return whether the browser uses plain HTTP, and so would discard the `Secure` session cookie.
 
-    Browsers send Sec-Fetch-Site just where they keep it: to localhost too, or to TLS that ends before the proxy.
+    This is detected by a missing Sec-Fetch-Site header. Browsers send that header only on connections where they also
+    accept `Secure` cookies. The test therefore also works for localhost, and when TLS is terminated before the request
+    reaches the reverse proxy.
     """
     headers = request.headers
     return request.scope["scheme"] == "http" and "x-forwarded-proto" in headers and "sec-fetch-site" not in headers
 
 
 def is_phone(request: Request) -> bool:
-    """Whether a session begins without orders: on a phone a thumb that scrolls presses what it did not mean to.
+    """Return whether the request headers identify a phone. Tablets identify themselves as desktops.
 
-    Browsers say so themselves, before there is a page that could measure the screen. Tablets call themselves computers.
+    Sessions on phones start read-only, because scrolling can press a button by accident.
     """
     said = request.headers.get("sec-ch-ua-mobile")
     return said == "?1" if said is not None else "Mobi" in request.headers.get("user-agent", "")
 
 
 async def _form(request: Request) -> dict[str, str] | Response:
-    """The fields that were sent, or what is wrong with them: no handler of the application is asked for it here."""
+    """Parse the submitted form, or return an HTTP error response if it is invalid.
+
+    The error is returned rather than raised, because login handling runs outside the application's exception handlers.
+    """
     try:
         return await form_of(request)
     except HTTPException as error:
         return problem(path_of(request), error.status_code, error.detail)
 
 
-def _kept(token: str, duration_s: int) -> str:
-    """What has a browser keep a session, which no script can read; for no time: forget it."""
+def _session_cookie(token: str, duration_s: int) -> str:
+    """Return the Set-Cookie value for a session. A duration of 0 deletes the cookie."""
     return f"{COOKIE}={token}; Max-Age={duration_s}; Path=/; Secure; HttpOnly; SameSite=Lax"
 
 
 def _refusal(request: Request, refused: Refused | None) -> Response:
-    """The way in for people; for programs why they are not."""
+    """Redirect an unauthenticated browser to the login page, or return an error to an API client."""
     path = path_of(request)
     if path.startswith(API) or path == METRICS or refused is not None:
-        title = refused.text if refused is not None else "Nobody is logged in"
+        title = refused.text if refused is not None else "You are not logged in"
         status = 429 if refused is not None and refused.reason == "wait" else 401
-        text = "Log in with a browser, or send user and password (Basic) or a token (Bearer) as Authorization."
+        text = (
+            "Log in with a browser, or send an Authorization header with a user name and password (Basic) "
+            "or an API token (Bearer)."
+        )
         answer = problem(path, status, title, text)
         if refused is not None and refused.wait_s:
             answer.headers["retry-after"] = str(refused.wait_s)
@@ -191,7 +204,10 @@ def _refusal(request: Request, refused: Refused | None) -> Response:
 
 
 def _page_before(request: Request) -> str:
-    """Where the form was that came too late: what was typed is kept there."""
+    """Return the page to go back to after login, when a form was submitted with an expired session.
+
+    This is the form's own page, where the browser restores the user's input.
+    """
     before = urlsplit(request.headers.get("referer", ""))
     if before.netloc != request.headers.get("host"):
         return "/"
@@ -199,28 +215,28 @@ def _page_before(request: Request) -> str:
 
 
 def _own_path(to: str) -> str:
-    """Where to go after the login: nowhere but to a page of ours."""
+    """Return `to` if it is a local path, otherwise "/". This prevents open redirects."""
     return to if to.startswith("/") and not to.startswith(("//", "/\\")) and to.isprintable() else "/"
 
 
-# Programs, which say with each request who they are: by user and password, or by a token.
+# API clients send a password or token with every request.
 
 
 REMEMBERED_MAX = 100
-"""So many of them need no new login with each request."""
+"""The maximum number of cached API client sessions."""
 
 
-class Programs:
-    """Their sessions."""
+class ApiSessions:
+    """Caches the sessions of API clients, so that each request does not need a new login."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
         self._privileged = privileged
         self._key = secrets.token_bytes(32)
         self._sessions: dict[bytes, str] = {}
-        """By a digest of what they sent as Authorization."""
+        """Session tokens, keyed by a digest of the Authorization header."""
 
-    async def known(self, request: Request, address: str) -> LoggedIn | Refused | None:
-        """Who a request says that it is from, with his session; None: it does not say so in a way that there is."""
+    async def authenticate(self, request: Request, address: str) -> LoggedIn | Refused | None:
+        """Authenticate the Authorization header. Return None if it is malformed or its scheme is unsupported."""
         given = request.headers["authorization"]
         key = hmac.digest(self._key, given.encode(), "sha256")
         session = self._sessions.get(key, "")
@@ -232,7 +248,7 @@ class Programs:
         if not isinstance(found, LoggedIn):
             return found
         self._sessions = dict([*self._sessions.items(), (key, found.token)][-REMEMBERED_MAX:])
-        # Who sends the password each time has just given it.
+        # A request that carries the password counts as a fresh login.
         return found if found.is_program else replace(found, at=int(time.time()))
 
     async def _log_in(self, given: str, address: str) -> LoggedIn | Refused | None:
@@ -248,27 +264,28 @@ class Programs:
         return await self._privileged.log_in(user, password, address)
 
 
-# Logins that end on one node end on all: those that are there are told, and who was away asks.
-#
-# Each node keeps in memory which sessions were ended before their time. One that it sees for the first time may have
-# been ended elsewhere while it was away, so it shows it to the others; whoever has it goes on meanwhile.
+# A logout is forwarded to all reachable nodes, which remember it in memory. A node may have missed a logout while it
+# was down, so it checks each new session with its peers. The session remains usable during that check.
 
 
 ASKED = "/api/v1/access/login"
-"""Answers 410 where a login was ended."""
+"""The endpoint that returns 410 for a revoked session."""
 SEEN_MAX = 10_000
 
 
 class Logouts:
-    """Of one console."""
+    """Propagates logouts between the consoles of a cluster."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
         self._privileged = privileged
         self._seen: dict[str, None] = {}
         self._tasks: set[asyncio.Task[object]] = set()
 
-    def meet(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
-        """Somebody is in: ask the others, if he comes for the first time."""
+    def check_with_peers(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
+        """Ask the other nodes' consoles, in the background, whether a login session has been revoked.
+
+        This is done only when this node sees the session for the first time.
+        """
         if known.session in self._seen or visitor.account is None:
             return
         self._seen[known.session] = None
@@ -276,10 +293,10 @@ class Logouts:
             del self._seen[old]
         self._do(self._ask(visitor, token))
 
-    def leave(self, known: LoggedIn, visitor: RequestContext) -> None:
-        """Somebody has logged out here: tell the others, and wait for nobody."""
+    def broadcast(self, known: LoggedIn, visitor: RequestContext) -> None:
+        """Forward a logout to the other nodes in the background."""
         if visitor.account is not None:
-            self._do(visitor.account.tell_others(Revocation("session", known.session)))
+            self._do(visitor.account.revoke_on_peers(Revocation("session", known.session)))
 
     async def _ask(self, visitor: RequestContext, token: str) -> None:
         assert visitor.account is not None

@@ -1,6 +1,6 @@
-"""The addresses of the screen 'What if': what would follow, on a copy.
+"""Routes for the Simulator page.
 
-All that is supposed is in the address, so that an answer can be kept and sent; the server remembers nothing.
+The whole scenario is encoded in the URL, so results can be bookmarked and shared without server-side state.
 """
 
 from __future__ import annotations
@@ -15,53 +15,52 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.actions.slow_answers import Asking
-from console.page_thread import Engine
-from console.picture import Picture
-from console.web.bodies import body_of
-from console.web.confirming import PATIENCE_S
-from console.web.head_values import Head
-from console.web.pages import render
-from console.web.problems import API, problem
+from console.actions.background_computations import BackgroundResults
+from console.cluster_snapshot import Snapshot
+from console.page_render_thread import PageThread
+from console.web.action_confirmation import PATIENCE_S
+from console.web.error_responses import API, problem
+from console.web.page_layout_context import Head
+from console.web.request_bodies import body_of
 from console.web.request_context import RequestContext, context_of
-from console.what_if.consequences import Supposed, suppose
-from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
+from console.web.template_rendering import render
+from console.what_if.injected_events import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
+from console.what_if.scenario_simulation import Supposed, simulate_scenario
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.ground.failure import Failure
+from ipc.transport.safe_decoding import from_json
+from manage.common.tool_error import Failure
 
 PLACE = "/what-if"
 PROGRAM_S = 100.0
-"""A program waits so long for the answer."""
+"""How long an API request waits for a simulation."""
 _BYTES_MAX = 64 << 10
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.TIMEOUT: 504}
-"""Whatever else is refused: 422."""
+"""HTTP statuses by exit code. Other errors map to 422."""
 _KNOWN = ("step", "lost", "explain", "kind", "name", "becomes", "task", "node")
 
 
 class Question(msgspec.Struct, forbid_unknown_fields=True):
-    """What a program asks."""
+    """A simulation request: the events to inject and, optionally, a resource to explain."""
 
     steps: tuple[Supposition, ...]
     explain: str = ""
 
 
-class Supposing:
-    """Its pages, and the same for programs."""
+class SimulatorRoutes:
+    """The page and API endpoint for what-if simulations."""
 
-    def __init__(self, engine: Engine, head: Head) -> None:
+    def __init__(self, engine: PageThread, head: Head) -> None:
         self._engine, self._head = engine, head
-        self._asking = Asking(engine, Supposed)
+        self._asking = BackgroundResults(engine, Supposed)
 
     def routes(self) -> list[Route]:
-        """For the application."""
-        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell, methods=["POST"])]
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._simulate_json, methods=["POST"])]
 
     async def _show(self, request: Request) -> Response:
         query = request.query_params
         unknown = sorted(set(query) - set(_KNOWN))
         if unknown:
-            raise HTTPException(400, f"'{unknown[0]}' can't be supposed: expected {', '.join(_KNOWN)}")
+            raise HTTPException(400, f"Unknown parameter '{unknown[0]}': expected {', '.join(_KNOWN)}")
         visitor, explain = context_of(request), query.get("explain", "").strip()
         try:
             steps = [parse(words) for words in query.getlist("step")]
@@ -79,40 +78,43 @@ class Supposing:
         self, visitor: RequestContext, steps: Sequence[Supposition], explain: str, within_s: float
     ) -> Supposed | None:
         def prepare() -> Callable[[], Supposed]:
-            return partial(suppose, visitor.watcher.picture(), steps, explain)
+            return partial(simulate_scenario, visitor.watcher.snapshot(), steps, explain)
 
         return await self._asking.find((visitor.user, (*steps, explain)), prepare, within_s)
 
     async def _page(self, request: Request, *, status: int = 200, **values: object) -> Response:
         def make() -> str:
-            picture = context_of(request).watcher.picture()
-            known = {**_choices(picture), **values}
-            return render("what-if.html", place=PLACE, **self._head(picture, request), **known)
+            snapshot = context_of(request).watcher.snapshot()
+            known = {**_choices(snapshot), **values}
+            return render("what-if.html", place=PLACE, **self._head(snapshot, request), **known)
 
         return HTMLResponse(await self._engine.run(make), status)
 
-    async def _tell(self, request: Request) -> Response:
+    async def _simulate_json(self, request: Request) -> Response:
         try:
             asked = from_json(await body_of(request, _BYTES_MAX), Question)
         except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"The request can't be read: {error}") from None
+            raise HTTPException(400, f"Invalid request body: {error}") from None
         try:
             found = await self._find(context_of(request), asked.steps, asked.explain, PROGRAM_S)
             if found is None:
-                raise Failure(exit_codes.TIMEOUT, f"the answer was not found within {PROGRAM_S:g} s")
+                raise Failure(exit_codes.TIMEOUT, f"the simulation timed out after {PROGRAM_S:g} s")
         except Failure as error:
             return problem(request.url.path, _status(error), error.text, "\n".join(error.details))
         return Response(msgspec.json.encode(found), media_type="application/json")
 
 
 def address(steps: Sequence[Supposition], explain: str = "") -> str:
-    """The page that tells what follows from these."""
+    """Return the URL of the simulation of these events."""
     given = [("step", step.words) for step in steps] + ([("explain", explain)] if explain else [])
     return f"{PLACE}?{urlencode(given)}" if given else PLACE
 
 
 def _added(request: Request) -> list[Supposition]:
-    """What is to come to the steps: a link names a node that is lost, a form each part of one step."""
+    """Return the simulated events that a request adds to the what-if scenario.
+
+    They come from form fields, or from the `lost` parameter, which names a failed node.
+    """
     given = {name: value.strip() for name, value in request.query_params.items() if name not in ("step", "explain")}
     lost = given.pop("lost", "")
     steps = [Supposition("node", LOST, lost)] if lost else []
@@ -122,9 +124,9 @@ def _added(request: Request) -> list[Supposition]:
     return steps
 
 
-def _choices(picture: Picture) -> dict[str, object]:
-    """What the forms offer."""
-    status = picture.glance
+def _choices(snapshot: Snapshot) -> dict[str, object]:
+    """Return the options for the simulator's forms."""
+    status = snapshot.brief_status
     return {
         "nodes": [node.name for node in status.nodes],
         "tickets": [ticket.id for ticket in status.tickets],

@@ -1,4 +1,4 @@
-"""The pages that add a service from a few answers. What they make becomes a draft, which says what it leads to."""
+"""The wizard pages, which turn a short form into a draft for review."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.configuration import fenceable_nodes
+from console.cluster_snapshot import Snapshot
 from console.drafts.draft import Draft
-from console.drafts.fields import FieldGroup
+from console.drafts.form_fields import FieldGroup
 from console.drafts.wizards import (
     all_wizards,
     fencing_parts,
@@ -21,30 +22,28 @@ from console.drafts.wizards import (
     wizard_named,
     wizard_parts,
 )
-from console.picture import Picture
-from console.web.bodies import form_of
-from console.web.draft_context import PLACE, DraftContext, reasons
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons
+from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
-from manage.actions.fencing_choice import choices
+from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import AgentMetadata, agent_types
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import Failure
-from manage.language.objects import AgentSpec
-from manage.wizards.describing import preparations
+from manage.language.parsed_objects import AgentSpec
+from manage.wizards.descriptions import preparations
 
 WIZARDS = "/wizards"
 
 
 class WizardPages:
-    """The addresses. With `draft` what a wizard makes is added to that one."""
+    """The routes for wizards. The `draft` parameter adds the result to an existing draft."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             self._room.route(WIZARDS, self._all),
             self._room.route(f"{WIZARDS}/fencing", self._fencing, "GET", "POST"),
@@ -54,18 +53,18 @@ class WizardPages:
     async def _all(self, request: Request) -> Response:
         draft = request.query_params.get("draft", "")
 
-        def make(picture: Picture) -> Response:
-            copy = self._copy(request, picture, draft)
+        def make(snapshot: Snapshot) -> Response:
+            copy = self._copy(request, snapshot, draft)
             return self._room.page(
-                request, picture, "wizards.html", steps=first_steps(copy), wizards=all_wizards(), draft=draft
+                request, snapshot, "wizards.html", steps=first_steps(copy), wizards=all_wizards(), draft=draft
             )
 
         return await self._room.run(request, make)
 
-    def _copy(self, request: Request, picture: Picture, draft: str) -> WorkingCopy:
+    def _copy(self, request: Request, snapshot: Snapshot, draft: str) -> WorkingCopy:
         if not draft:
-            return picture.copy
-        return self._room.drafts.find(draft, context_of(request).user).view(picture.copy.base).copy
+            return snapshot.copy
+        return self._room.drafts.find(draft, context_of(request).user).view(snapshot.copy.base).copy
 
     async def _one(self, request: Request) -> Response:
         wizard = wizard_named(request.path_params["name"])
@@ -79,20 +78,20 @@ class WizardPages:
         )
 
     async def _fencing(self, request: Request) -> Response:
-        """The agent first, then what it has to be told."""
+        """Show the choice of fence agents, or the form for the selected agent."""
         agent = request.query_params.get("agent", "")
         if not agent:
-            found, installed = choices(), agent_types("stonith")
+            found, installed = suggest_agents(), agent_types("stonith")
             return await self._room.run(
                 request,
-                lambda picture: self._room.page(
-                    request, picture, "wizardfencing.html", choices=found, installed=installed,
+                lambda snapshot: self._room.page(
+                    request, snapshot, "wizardfencing.html", choices=found, installed=installed,
                     draft=request.query_params.get("draft", ""),
                 ),
             )  # fmt: skip
         device = AgentSpec("stonith", "", agent)
-        await self._room.know(request, lambda picture: [device])
-        metadata = self._room.agents.of(device)
+        await self._room.preload_agents(request, lambda snapshot: [device])
+        metadata = self._room.agents.lookup(device)
         if metadata is None:
             near = did_you_mean(agent, agent_types("stonith"))
             raise Failure(exit_codes.NO_SUCH, f"there is no fence agent '{agent}' on this machine{near}")
@@ -100,8 +99,8 @@ class WizardPages:
         return await self._filled(
             request,
             f"Fencing with {agent}",
-            "A node that is lost is switched off, so that its services can start elsewhere. This is for all nodes. "
-            "Once it is applied, the page 'Fencing' tests it.",
+            "This wizard configures fencing for all nodes, so that a lost node's services can fail over "
+            "safely. After you apply the draft, test the devices on the Fencing page.",
             lambda copy, given: fencing_parts(known, fenceable_nodes(copy.document), given),
             lambda copy, given: place_fencing(copy, agent, known, given),
         )
@@ -115,15 +114,15 @@ class WizardPages:
         place: Callable[[WorkingCopy, dict[str, str]], None],
         before: Callable[[], list[tuple[str, str]]] = list,
     ) -> Response:
-        """Show a form, or take in what it was filled with. Whatever is wrong, what was typed stays."""
+        """Show a wizard's form or save it to a draft. Submitted values are preserved on errors."""
         given = await form_of(request) if request.method == "POST" else {}
         name = given.get("draft") or request.query_params.get("draft", "")
 
-        def make(picture: Picture) -> Response:
+        def make(snapshot: Snapshot) -> Response:
             user, why, once = context_of(request).user, list[str](), given.get("once", "")[:64]
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
-            now = picture.copy.base
+            now = snapshot.copy.base
             draft = self._room.drafts.find(name, user) if name else Draft(user, now)
             copy = draft.view(now).copy
             parts = form(copy, given)
@@ -138,7 +137,7 @@ class WizardPages:
                 except (Failure, LanguageError) as error:
                     why = reasons(error)
             return self._room.page(
-                request, picture, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
+                request, snapshot, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
                 wrong=is_wrong, once=once or secrets.token_hex(8), draft=name, nodes=copy.node_names(), before=before(),
             )  # fmt: skip
 

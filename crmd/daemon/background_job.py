@@ -11,7 +11,12 @@ NICENESS = 19
 
 
 async def run_job(command: Sequence[str], given: bytes, timeout_s: float) -> tuple[bytes, str]:
-    """Run a command with `given` as its input. Return its output, and the reason to report if that is unusable."""
+    """Run a command at low priority with `given` as its standard input, and return (standard output, diagnostic
+    message).
+
+    The message is set even on success, usually to the last line of standard error or the exit status. Report it only if
+    the output is unusable.
+    """
     pipe = asyncio.subprocess.PIPE
     try:
         process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, stderr=pipe)
@@ -22,10 +27,10 @@ async def run_job(command: Sequence[str], given: bytes, timeout_s: float) -> tup
             os.setpriority(os.PRIO_PROCESS, process.pid, NICENESS)
         out, err = await asyncio.wait_for(process.communicate(given), timeout_s)
     except TimeoutError:
-        return b"", f"it was ended after {timeout_s:g} s"
+        return b"", f"timed out after {timeout_s:g} s"
     finally:
         with suppress(ProcessLookupError):
             process.kill()
         await process.wait()
     last_line = err.decode(errors="replace").strip().rpartition("\n")[2]
-    return out, last_line or f"its process ended with {process.returncode}"
+    return out, last_line or f"the process exited with status {process.returncode}"

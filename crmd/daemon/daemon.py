@@ -1,7 +1,7 @@
-"""The controller's shell: sockets, files, the policy engine's process and the clocks around the core.
+"""The controller daemon, which connects the core to sockets, files, clocks and the scheduler process.
 
-It connects what happens to `Controller.handle` and performs what comes back. It decides nothing about the cluster; the
-only things that it brings in by itself are the import of the classic files and its own end.
+It passes events to `Controller.handle` and performs the returned effects. It makes no cluster decisions. Background
+tasks, such as the haresources import, use ordinary client requests.
 """
 
 import asyncio
@@ -20,45 +20,42 @@ from typing import Any, assert_never
 
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, are_in_force, part_for
-from cib.access.own_rights import Part
+from cib.access.acls import Subject, acls_apply, restrictions_for
+from cib.access.user_permission_summary import Part
 from cib.configuration import cluster_options
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica, ReplicaSettings
-from cib.replication.apart import Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.background_validation import Examine, PatchCopy, ReadDocument, TryOut
 from cib.replication.events import Diverged, Persist
 from cib.requests import Request
 from cib.schema import separate_validator, validate
 from cib.store import Store, reason_of
-from crmd.alerts.dispatcher import Alerts
-from crmd.asker import Asker
-from crmd.classic.first_import import IMPORT_CLIENT, FirstImport
+from crmd.alerts.dispatcher import AlertDispatcher
+from crmd.classic_import.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
 from crmd.corosync_conf import CorosyncConf
-from crmd.daemon.apart_worker import ApartWorker
-from crmd.daemon.daily_check import CHECK_CLIENT, DailyCheck
-from crmd.daemon.drill_undo import UNDO_CLIENT, DrillUndo
-from crmd.daemon.errands import Errands
-from crmd.daemon.event_loop import Pump, boottime_ms
+from crmd.daemon.cib_persistence import Persistence
+from crmd.daemon.cib_validation_thread import ValidationThread
+from crmd.daemon.cli_server_process import ToolsProcess
+from crmd.daemon.daily_fencing_check import CHECK_CLIENT, DailyFencingCheck
+from crmd.daemon.drill_rollback import UNDO_CLIENT, DrillUndo
+from crmd.daemon.event_loop import EventPump, boottime_ms
 from crmd.daemon.health_monitor import HealthMonitor
-from crmd.daemon.input_writer import InputWriter
-from crmd.daemon.link import Link
-from crmd.daemon.machine_links import MachineLinks
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
-from crmd.daemon.pe_inputs import InputFiles
-from crmd.daemon.pengine_worker import PolicyWorker
-from crmd.daemon.persistence import Persistence
-from crmd.daemon.tools_process import ToolsProcess
+from crmd.daemon.node_tasks import NodeTasks
+from crmd.daemon.reconnecting_client import ReconnectingClient
+from crmd.daemon.remote_node_links import RemoteNodeLinks
+from crmd.daemon.scheduler_input_files import InputFiles
+from crmd.daemon.scheduler_input_writer import InputWriter
+from crmd.daemon.scheduler_process import SchedulerProcess
 from crmd.events import (
     CibPatched,
     CibReplaced,
     ClientAsked,
     CloseLink,
     ControllerSettings,
-    DoErrand,
     Effect,
-    ErrandDone,
     Event,
     ExecutorConnected,
     ExecutorGone,
@@ -67,28 +64,30 @@ from crmd.events import (
     FromHeartbeat,
     HeartbeatGone,
     KeepInput,
+    NodeTaskDone,
     OpenLink,
     OverLink,
+    RunNodeTask,
     StateChanged,
-    StopWorker,
     ToClient,
     ToExecutor,
     ToHeartbeat,
     ToPolicyEngine,
 )
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH
-from crmd.incidents.files import DIRECTORY as INCIDENTS
-from crmd.incidents.files import IncidentFiles
+from crmd.incidents.storage import DIRECTORY as INCIDENTS
+from crmd.incidents.storage import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed, ReadIncidents
-from crmd.pacemaker_files import open_store
-from crmd.remote_access.authority_fetch import AuthorityFetch
-from crmd.remote_access.port import RemotePort
+from crmd.pacemaker_cib_mirror import open_store
+from crmd.remote_access.certificate_fetch import AuthorityFetch
+from crmd.remote_access.proxy_supervisor import RemotePort
+from crmd.request_origin import Requester
 from crmd.serving.api import ClientApi
-from crmd.serving.masked_cib import MaskedCib
-from crmd.serving.open_files import connections_that_fit, is_shortage
-from crmd.serving.outline import outline
+from crmd.serving.cib_secret_masking import MaskedCib
+from crmd.serving.cluster_summary import outline
+from crmd.serving.file_descriptor_limit import connections_that_fit, is_shortage
 from heartbeat.client import HeartbeatClient, ask_status
 from heartbeat.messages import (
     ControllerToHeartbeat,
@@ -100,32 +99,32 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes
-from ipc.counted_notes import CountedNotes
-from ipc.directories import NodeDirectories
-from ipc.frames import FrameTooLarge
-from ipc.limits import DOCUMENT_VARIABLE, limits_of
-from ipc.note import Note
-from ipc.output import follow_rotation, reopen_output
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Note
+from ipc.log.rotation import follow_rotation, reopen_output
+from ipc.size_limits import DOCUMENT_VARIABLE, limits_of
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
+from ipc.transport.framing import FrameTooLarge
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello
 from stonith.fencer import Fencer
 
 PROCESS = "crmd"
 WELCOME_S = 20.0
-"""How long the messaging layer may take to say who we are; without it there is nothing to control."""
+"""How long to wait for the cluster stack's `Welcome`, without which the controller cannot start."""
 MAX_BACKLOG = 10_000
-"""Events that may wait before tools' requests are refused; all other sources are bounded by their own protocols."""
+"""The event queue length above which client requests are rejected. Other event sources limit themselves."""
 STILL_HERE_S = 1.0
-"""How often the messaging layer, which supervises this process, is told that the event loop turns."""
+"""The interval between liveness messages to the supervisor."""
 CLOSE_S = 2.0
-"""How long the store and the tasks may take to finish at the end."""
+"""How long to wait at exit for the CIB store and the background tasks."""
 
 
 @dataclass(frozen=True, slots=True)
-class ControllerPlace:
-    """Where a controller lives: its directories, its log, and the CIB as its store had it."""
+class ControllerContext:
+    """The directories, log and CIB store that a controller uses."""
 
     directories: NodeDirectories
     log: NoteLog
@@ -133,31 +132,35 @@ class ControllerPlace:
 
 
 class ControllerDaemon:
-    """One life of a controller, from the messaging layer's Welcome to its end."""
+    """The running `crmd` daemon, from the moment the cluster stack accepts its connection (`Welcome`) until
+    it exits.
+    """
 
-    def __init__(self, place: ControllerPlace, welcome: Welcome) -> None:
+    def __init__(self, place: ControllerContext, welcome: Welcome) -> None:
         directories, log = place.directories, place.log
         self._directories = directories
         self._log = log
-        self._counted = CountedNotes(log.note)
+        self._counted = RateLimitedLog(log.note)
         self._node = welcome.node
         self._end: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._whole_xml: bytes | None = None
         self._parts: dict[str, bytes] = {}
-        """What users may read of this document, for as long as it is the same."""
+        """The ACL-filtered CIB for each user, cached until the CIB changes."""
         self._leaving = False
         self._heartbeat_gone = False
         inputs = InputFiles(directories.state / "pengine")
         self._core = _make_core(place.store, welcome, inputs.last_number())
-        self._alerts = Alerts(welcome.node, directories, log.note)
-        self._pump = Pump(self._handle, self._perform)
-        self._worker = PolicyWorker(self._whole_document, self._pump.post, log.note)
+        self._alerts = AlertDispatcher(welcome.node, directories, log.note)
+        self._pump = EventPump(self._handle, self._perform)
+        self._worker = SchedulerProcess(self._whole_document, self._pump.post, log.note)
         self._inputs = InputWriter(inputs, log.note)
         self._decided_at = 0
-        """The wall clock in seconds that the policy engine was last told."""
-        machine = _machine_of(directories)
-        self._persistence = Persistence(place.store, directories.cib, self._pump.post, log.note, self._broken, machine)
-        self._apart = ApartWorker(separate_validator(), self._pump.post, self._broken)
+        """The Unix time that was passed to the last scheduler run."""
+        machine = _system_root(directories)
+        self._persistence = Persistence(
+            place.store, directories.cib, self._pump.post, log.note, self._on_internal_error, machine
+        )
+        self._validation = ValidationThread(separate_validator(), self._pump.post, self._on_internal_error)
         self._masked = MaskedCib(lambda: self._core.document)
         self._api = ClientApi(
             self,
@@ -172,18 +175,18 @@ class ControllerDaemon:
             self._masked,
             write_conditions=lambda: self._core.write_conditions(),
         )
-        self._machines = MachineLinks(
+        self._machines = RemoteNodeLinks(
             directories,
             lambda: self._core.document,
             self._pump.post,
             self._api.serve_machine,
-            self._broken,
+            self._on_internal_error,
         )
         files = IncidentFiles(directories.state / INCIDENTS)
         self._incidents = IncidentTracker(
-            welcome.node, welcome.settings.deadtime_ms, files, self._worker.look, self._alerts.tell, log.note
+            welcome.node, welcome.settings.deadtime_ms, files, self._worker.query, self._alerts.dispatch, log.note
         )
-        self._errands = Errands(directories, files, self._pump.post, log.note)
+        self._node_tasks = NodeTasks(directories, files, self._pump.post, log.note)
         self._import = FirstImport(
             directories,
             welcome.node,
@@ -192,23 +195,23 @@ class ControllerDaemon:
             log.note,
         )
         self._importing: asyncio.Task[None] | None = None
-        self._daily_check = DailyCheck(
+        self._daily_check = DailyFencingCheck(
             lambda: (self._core.cluster_state(), self._core.document),
             lambda request: self._pump.post(ClientAsked(CHECK_CLIENT, request, asker="the daily check")),
-            self._alerts.tell,
+            self._alerts.dispatch,
             log.note,
         )
         self._drill = NightlyDrill(
             directories.state / INCIDENTS,
             lambda: (self._core.cluster_state(), self._core.document),
             lambda request: self._pump.post(ClientAsked(DRILL_CLIENT, request, asker="the nightly drill")),
-            self._alerts.tell,
+            self._alerts.dispatch,
             log.note,
         )
         self._health = HealthMonitor(
             lambda: (self._core.cluster_state(), self._core.document),
             self._alerts.wants_health,
-            self._alerts.tell,
+            self._alerts.dispatch,
             log.note,
         )
         self._drill_undo = DrillUndo(
@@ -219,12 +222,12 @@ class ControllerDaemon:
         )
         self._remote = RemotePort(welcome.node, log.note)
         self._authority = AuthorityFetch(directories.config, log.note)
-        has_no_ring = welcome.settings.engine != "corosync"  # else the cluster runs by that file
+        has_no_ring = welcome.settings.engine != "corosync"  # With Corosync, corosync.conf is the real configuration.
         deadtime_ms = welcome.settings.deadtime_ms
-        self._for_others = CorosyncConf(machine, deadtime_ms, log.note) if machine and has_no_ring else None
+        self._corosync_conf = CorosyncConf(machine, deadtime_ms, log.note) if machine and has_no_ring else None
         self._tools = ToolsProcess(log.note)
         self._heartbeat: HeartbeatClient | None = None
-        self._executor: Link[ControllerToExecutor, ExecutorToController] = Link(
+        self._executor: ReconnectingClient[ControllerToExecutor, ExecutorToController] = ReconnectingClient(
             lambda: ExecutorClient.connect(directories),
             connected=lambda: self._pump.post(ExecutorConnected()),
             received=lambda message: self._pump.post(FromExecutor(message)),
@@ -232,12 +235,12 @@ class ControllerDaemon:
         )
 
     async def serve(self, heartbeat: HeartbeatClient, said: "HeartbeatMessages", welcome: Welcome) -> int:
-        """Run until the node's life in the cluster is over; the exit code."""
+        """Run until the controller stops, and return the exit code."""
         self._heartbeat = heartbeat
         self._pump.start()
         self._pump.watch_for_pauses(welcome.settings.deadtime_ms)
         self._pump.post(FromHeartbeat(welcome))
-        self._follow()
+        self._on_cib_changed()
         server = await self._api.listen(self._directories.crmd_socket)
         tasks = [
             self._task(self._listen_to_heartbeat(said)),
@@ -253,16 +256,16 @@ class ControllerDaemon:
             self._task(self._drill_undo.run()),
             self._task(self._authority.run()),
             self._task(self._incidents.run()),
-            self._task(self._say_that_it_turns()),
-            *([self._task(self._for_others.run())] if self._for_others is not None else ()),
+            self._task(self._report_liveness()),
+            *([self._task(self._corosync_conf.run())] if self._corosync_conf is not None else ()),
         ]
         try:
             return await self._end
         finally:
             self._pump.stop()
             server.close()
-            self._apart.close()
-            self._errands.close()
+            self._validation.close()
+            self._node_tasks.close()
             self._machines.close()
             for task in (*tasks, *([self._importing] if self._importing is not None else ())):
                 task.cancel()
@@ -271,31 +274,35 @@ class ControllerDaemon:
                     await self._persistence.close()
                     await asyncio.gather(*tasks, return_exceptions=True)
             except TimeoutError:
-                text = f"the controller ends without its disk or its workers, which did not finish within {CLOSE_S:g} s"
+                text = f"the controller is exiting although disk writes or workers did not finish within {CLOSE_S:g} s"
                 self._log.note(Note("warning", "close.timeout", text))
 
-    # what happens
+    # Events
 
     async def _listen_to_heartbeat(self, said: "HeartbeatMessages") -> None:
         async for message in said:
             if isinstance(message, SettingsChanged):
                 self._pump.watch_for_pauses(message.settings.deadtime_ms)
-                if self._for_others is not None:
-                    self._for_others.retime(message.settings.deadtime_ms, self._core.document)
+                if self._corosync_conf is not None:
+                    self._corosync_conf.retime(message.settings.deadtime_ms, self._core.document)
             self._pump.post(FromHeartbeat(message))
         if self._leaving:
             self._finish(exit_codes.OK)
             return
-        reason = "the messaging layer of this node died"
+        reason = "the heartbeat daemon on this node died"
         self._log.note(Note("critical", "heartbeat.gone", reason))
         self._heartbeat_gone = True
-        # Whatever comes after it has other children; this process leaves when nothing runs here any more. In this
-        # order: what the messaging layer that died had asked for ends with it.
+        # A new heartbeat starts its own controller, so this one exits once all local resources have stopped.
+        # HeartbeatGone must come first, because it cancels any earlier stop request.
         self._pump.post(HeartbeatGone())
         self._pump.post(FromHeartbeat(StopRequested(reason)))
 
-    async def _say_that_it_turns(self) -> None:
-        """Whoever supervises can't see from outside that an event loop hangs, nor what the CIB says of fencing."""
+    async def _report_liveness(self) -> None:
+        """Periodically send a keepalive to the supervising `heartbeat` daemon, to show that the controller's event loop
+        is not stuck.
+
+        The current fencing settings are sent with it.
+        """
         while True:
             self._send_to_heartbeat(StillHere(self._core.fencing, self._core.counts_on_watchdogs, self._core.dc))
             await asyncio.sleep(STILL_HERE_S)
@@ -303,40 +310,41 @@ class ControllerDaemon:
     def _executor_ended(self) -> None:
         self._pump.post(ExecutorGone())
         if self._heartbeat_gone:
-            # It ended by itself, so everything is stopped; a new messaging layer waits for our end as well.
+            # The executor exits by itself only after stopping all resources. A new heartbeat also waits for this
+            # process.
             self._finish(exit_codes.OK)
 
-    def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
+    def _ask(self, client: int, request: ClientRequest, user: str, asker: Requester) -> None:
         if self._pump.backlog > MAX_BACKLOG:
             self._api.answer(client, Failed(request.id, exit_codes.TRY_AGAIN, "the controller is too busy; try again"))
             return
-        self._pump.post(ClientAsked(client, request, user, asker.program, asker.told(self._node)))
+        self._pump.post(ClientAsked(client, request, user, asker.program, asker.describe(self._node)))
 
     def _handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         effects = self._core.handle(event, now)
-        self._alerts.saw(event, effects, self._core.document, is_dc=self._core.is_dc)
-        self._incidents.saw(event, effects, self._core.document, now)
+        self._alerts.observe(event, effects, self._core.document, is_dc=self._core.is_dc)
+        self._incidents.observe(event, effects, self._core.document, now)
         return effects
 
-    # what is asked of us
+    # Effects
 
     def _perform(self, effect: Effect) -> None:
         match effect:
             case ToHeartbeat(message):
                 self._send_to_heartbeat(message)
             case ToExecutor(Hello() as hello):
-                # lrmd takes orders from the process of this name; the core knows nothing of processes.
+                # lrmd accepts operations from the client with this process name, which the core does not know.
                 self._executor.send(replace(hello, client=PROCESS))
             case ToExecutor(message):
                 self._executor.send(message)
             case Persist() | Diverged():
                 self._persistence.put(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
-                self._apart.put(effect)
-            case DoErrand(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
-                self._pump.post(ErrandDone(effect.sender, effect.number, self._health.answer(wanted)))
-            case DoErrand():
-                self._errands.begin(effect)
+                self._validation.put(effect)
+            case RunNodeTask(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
+                self._pump.post(NodeTaskDone(effect.sender, effect.number, self._health.answer(wanted)))
+            case RunNodeTask():
+                self._node_tasks.begin(effect)
             case OpenLink() | OverLink() | CloseLink():
                 self._machines.perform(effect)
             case CibPatched(patch, version):
@@ -345,7 +353,7 @@ class ControllerDaemon:
                 self._parts.clear()
                 self._worker.patched(patch)
                 self._api.patched(patch.to_xml, version)
-                self._follow()
+                self._on_cib_changed()
             case CibReplaced():
                 self._masked.changed()
                 self._machines.replaced()
@@ -353,23 +361,21 @@ class ControllerDaemon:
                 self._parts.clear()
                 self._worker.replaced()
                 self._api.replaced()
-                self._follow()
+                self._on_cib_changed()
             case ToPolicyEngine():
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
             case FencingRecorded():
-                pass  # alerts and incidents see it by themselves
-            case StopWorker():
-                pass  # it stays warm: this node may be DC again, and then every millisecond counts
+                pass  # Alerts and incidents observe this effect in `_handle`.
             case ToClient(client, reply):
                 if client == IMPORT_CLIENT:
-                    self._import.answered(reply)
+                    self._import.on_reply(reply)
                 elif client == CHECK_CLIENT:
-                    self._daily_check.answered(reply)
+                    self._daily_check.on_reply(reply)
                 elif client == DRILL_CLIENT:
-                    self._drill.answered(reply)
+                    self._drill.on_reply(reply)
                 elif client == UNDO_CLIENT:
-                    self._drill_undo.answered(reply)
+                    self._drill_undo.on_reply(reply)
                 else:
                     self._api.answer(client, reply)
             case StateChanged(state):
@@ -385,16 +391,18 @@ class ControllerDaemon:
             case Note():
                 self._log.note(effect)
             case SetTimer() | CancelTimer():
-                raise AssertionError("timers are the pump's")
+                raise AssertionError(
+                    "a request to set or cancel a timer reached the daemon, but the event loop should have handled it"
+                )
             case _:
                 assert_never(effect)
 
-    def _follow(self) -> None:
-        """The CIB has changed."""
+    def _on_cib_changed(self) -> None:
+        """Pass the changed CIB to the components that depend on its settings."""
         self._remote.follow(self._core.document.root.get)
         self._authority.follow(self._core.document)
-        if self._for_others is not None:
-            self._for_others.follow(self._core.document)
+        if self._corosync_conf is not None:
+            self._corosync_conf.follow(self._core.document)
 
     def _send_to_heartbeat(self, message: ControllerToHeartbeat) -> None:
         if isinstance(message, StopReady):
@@ -405,13 +413,15 @@ class ControllerDaemon:
         try:
             self._heartbeat.send(message)
         except FrameTooLarge as error:
-            text = f"a document of this node is too long for the others: {error} ({DOCUMENT_VARIABLE} changes that)"
+            text = (
+                f"the CIB is too large to send to the other nodes: {error} (set {DOCUMENT_VARIABLE} to raise the limit)"
+            )
             self._log.note(Note("error", "message.too_long", text))
 
-    # what others read
+    # CIB access for the client API
 
     def read(self, query: Request, user: str) -> bytes:
-        """XML of the replica, or of what the user may read of it, for the client API."""
+        """Return the XML that matches a query, filtered by the user's ACLs."""
         if query != _EVERYTHING:
             return read(self._core.document, query, Subject.of(user))
         if not self.limits(user):
@@ -421,25 +431,28 @@ class ControllerDaemon:
         return self._parts[user]
 
     def limits(self, user: str) -> bool:
-        """Whether access lists hold for the user, for the client API."""
-        return bool(user) and are_in_force(self._core.document, Subject.of(user))
+        """Return whether ACLs restrict the user."""
+        return bool(user) and acls_apply(self._core.document, Subject.of(user))
 
     def part(self, user: str) -> Part | None:
-        """What goes with the document where access lists may hide something from the user, for the client API."""
-        return part_for(self._core.document, Subject.of(user))
+        """Return a summary of the objects that the user may write, for a user who may read only part of the CIB.
+
+        Return None if the user may read the whole CIB.
+        """
+        return restrictions_for(self._core.document, Subject.of(user))
 
     def version(self) -> tuple[int, int, int]:
-        """Version of the replica."""
+        """Return the version of the local CIB."""
         version = self._core.document.version
         return (version.admin_epoch, version.epoch, version.num_updates)
 
     def _whole_document(self) -> bytes:
-        """The document as XML, made once for all who want the same version."""
+        """Return the whole CIB as XML, cached until it changes."""
         if self._whole_xml is None:
             self._whole_xml = self._core.document.to_compact_bytes()
         return self._whole_xml
 
-    # the end
+    # Errors and exit
 
     def _task(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.create_task(work)
@@ -449,39 +462,44 @@ class ControllerDaemon:
     def _task_ended(self, task: asyncio.Task[None]) -> None:
         error = None if task.cancelled() else task.exception()
         if error is not None:
-            self._broken(error)
+            self._on_internal_error(error)
 
-    def _broken(self, error: BaseException) -> None:
-        """A defect: this controller ends, and its supervisor starts another one."""
+    def _on_internal_error(self, error: BaseException) -> None:
+        """Log an internal error and exit, so that the supervisor restarts the controller."""
         lines = "".join(traceback.format_exception(error))
-        self._log.note(Note("critical", "defect", f"the controller ends because of a defect: {error!r}\n{lines}"))
+        self._log.note(
+            Note("critical", "defect", f"the controller is exiting because of an internal error: {error!r}\n{lines}")
+        )
         self._finish(exit_codes.SOFTWARE)
 
     def _request_failed(self, error: Exception) -> None:
         lines = "".join(traceback.format_exception(error))
-        self._log.note(Note("critical", "client.defect", f"a tool's request caused a defect: {error!r}\n{lines}"))
+        self._log.note(
+            Note("critical", "client.defect", f"internal error while handling a client request: {error!r}\n{lines}")
+        )
 
     def loop_failed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """What asyncio caught in a callback: a defect of the core or of this shell."""
+        """Handle an exception that asyncio caught. Anything except a shortage of system resources is fatal."""
         if is_shortage(context):
-            text = f"a tool's connection has to wait: {context['exception']}"
-            self._counted.tell("files.short", Note("error", "files.short", text))  # asyncio says so many times
+            text = f"cannot accept a client connection at the moment: {context['exception']}"
+            # asyncio repeats this error many times.
+            self._counted.log("files.short", Note("error", "files.short", text))
             return
-        self._broken(context.get("exception") or RuntimeError(context["message"]))
+        self._on_internal_error(context.get("exception") or RuntimeError(context["message"]))
 
     def _finish(self, code: int) -> None:
         if not self._end.done():
             self._end.set_result(code)
 
     def reopen_logs(self) -> None:
-        """SIGHUP: the log file was renamed."""
+        """Reopen the log files after rotation, on SIGHUP."""
         reopen_output()
         self._worker.reopen_logs()
         self._remote.reopen_logs()
         self._tools.reopen_logs()
 
     def terminate(self) -> None:
-        """SIGTERM: end now; resources stay with the executor."""
+        """Exit immediately, on SIGTERM. Resources keep running under the executor."""
         self._finish(exit_codes.OK)
 
 
@@ -490,23 +508,29 @@ HeartbeatMessages = AsyncIterator[HeartbeatToController]
 
 
 def run(directories: NodeDirectories) -> int:
-    """Run the controller of the node whose directories these are; the exit code."""
+    """Run the controller with the given node directories and return its exit code."""
     follow_rotation()
     log = NoteLog()
     try:
         lock = _take_lock(directories)
     except BlockingIOError:
-        log.note(Note("error", "lock.held", f"another controller runs with {directories.run}"))
+        log.note(
+            Note(
+                "error",
+                "lock.held",
+                f"another controller is already running with the runtime directory {directories.run}",
+            )
+        )
         return exit_codes.TRY_AGAIN
     else:
         with lock:
-            return asyncio.run(_live(directories, log))
+            return asyncio.run(_connect_and_serve(directories, log))
     finally:
         log.close()
 
 
 def _take_lock(directories: NodeDirectories) -> FileIO:
-    """Hold run/crmd.lock, with our pid in it, while this process lives. Raises BlockingIOError."""
+    """Lock run/crmd.lock and write this process's PID to it. Raise `BlockingIOError` if it is already locked."""
     directories.run.mkdir(parents=True, exist_ok=True)
     file = (directories.run / "crmd.lock").open("ab", buffering=0)
     try:
@@ -519,7 +543,7 @@ def _take_lock(directories: NodeDirectories) -> FileIO:
     return file
 
 
-async def _live(directories: NodeDirectories, log: NoteLog) -> int:
+async def _connect_and_serve(directories: NodeDirectories, log: NoteLog) -> int:
     _watch_children_by_pidfd()
     opening = asyncio.create_task(asyncio.to_thread(_open_store, directories))
     try:
@@ -530,16 +554,22 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
     except TimeoutError:
         welcome = None
     if not isinstance(welcome, Welcome):
-        log.note(Note("error", "heartbeat.silent", "the messaging layer of this node does not answer"))
+        log.note(
+            Note(
+                "error",
+                "heartbeat.silent",
+                "the controller cannot start: the heartbeat daemon on this node is not responding",
+            )
+        )
         return exit_codes.UNAVAILABLE
     log.configure(welcome.node, welcome.settings.debug)
     try:
         store = await opening
     except (CibError, OSError) as error:
         reason = reason_of(error) if isinstance(error, OSError) else str(error)
-        log.note(Note("critical", "cib.unusable", f"the CIB of this node can't be used: {reason}"))
+        log.note(Note("critical", "cib.unusable", f"cannot load this node's CIB: {reason}"))
         return exit_codes.CONFIG
-    daemon = ControllerDaemon(ControllerPlace(directories, log, store), welcome)
+    daemon = ControllerDaemon(ControllerContext(directories, log, store), welcome)
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(daemon.loop_failed)
     loop.add_signal_handler(signal.SIGHUP, daemon.reopen_logs)
@@ -548,21 +578,25 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
     return await daemon.serve(heartbeat, said, welcome)
 
 
-def _machine_of(directories: NodeDirectories) -> Path | None:
-    """Nodes whose directories are elsewhere are for trying things out, and leave this machine's files alone."""
+def _system_root(directories: NodeDirectories) -> Path | None:
+    """Return "/", the root under which the controller may write system files.
+
+    Return None if the node uses non-default directories, because such a test node must not change the machine's system
+    files.
+    """
     return Path("/") if directories == NodeDirectories.from_environment({}) else None
 
 
 def _open_store(directories: NodeDirectories) -> Store:
     """Read the CIB. Raises CibError, OSError."""
-    machine = _machine_of(directories)
+    machine = _system_root(directories)
     store = open_store(machine, directories.cib, validate) if machine else Store.open(directories.cib, validate)
-    validate(store.document)  # reads the grammar now, so that the first change need not wait for it
+    validate(store.document)  # Load the schema now, so that it does not delay the first change.
     return store
 
 
 def _watch_children_by_pidfd() -> None:
-    """Without a thread for each child; later versions of Python do that by themselves."""
+    """Make asyncio wait for children with pidfds instead of one thread each, as Python 3.12 does by default."""
     if sys.version_info < (3, 12):
         watcher = asyncio.PidfdChildWatcher()
         watcher.attach_loop(asyncio.get_running_loop())

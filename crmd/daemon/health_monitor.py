@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import msgspec
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.alerts.events import AlertEvent
@@ -18,9 +18,10 @@ from crmd.alerts.health_changes import HealthChanges
 from crmd.daemon.background_job import run_job
 from crmd.health_report import EXPIRE_HEALTH, HealthReport, HealthRun
 from crmd.messages import ClusterState, Output
-from ipc.decoding import from_json
+from ipc import entry_points
+from ipc.log.record import Note
 from ipc.module_command import child_command
-from ipc.note import Note
+from ipc.transport.safe_decoding import from_json
 
 DEMAND_S = 3600.0
 """How long the check keeps running after the last request for its result."""
@@ -34,11 +35,11 @@ POLL_S = 2.0
 
 async def _run_check(with_problems: bool) -> tuple[bytes, str]:
     options = ["--problems"] if with_problems else []
-    return await run_job([*child_command("crmsh.tools.health_check"), *options], b"", TIMEOUT_S)
+    return await run_job([*child_command(entry_points.HEALTH_CHECK), *options], b"", TIMEOUT_S)
 
 
 class HealthMonitor:
-    """Holds the last result, and decides when to run the check again."""
+    """Runs the cluster health check in the background when it is due, and keeps the last result."""
 
     def __init__(
         self,
@@ -60,7 +61,11 @@ class HealthMonitor:
         self._wakeup = asyncio.Event()
 
     def answer(self, request: int) -> Output:
-        """Answer READ_HEALTH or EXPIRE_HEALTH without waiting for a run."""
+        """Answer a client's request to read the last health check result (READ_HEALTH) or to discard it
+        (EXPIRE_HEALTH).
+
+        This never waits for a check to finish.
+        """
         if request == EXPIRE_HEALTH:
             self.expire()
             return Output(0, 0, b"")
@@ -69,11 +74,11 @@ class HealthMonitor:
         return Output(0, 0, msgspec.json.encode(self._current()))
 
     def expire(self) -> None:
-        """Repeat the check early, because its result may have changed."""
+        """Schedule the next health check early, because the last result may be outdated."""
         self._checked = ()
 
     async def run(self) -> None:
-        """Run the check whenever it is due, until cancelled."""
+        """Run the health check whenever it is due, until cancelled."""
         while True:
             with suppress(TimeoutError):
                 async with asyncio.timeout(POLL_S):
@@ -82,7 +87,7 @@ class HealthMonitor:
             await self.run_if_due()
 
     async def run_if_due(self) -> None:
-        """Run the check once if it is due."""
+        """Run the health check once if it is due."""
         now, has_alert = self._clock(), self._has_alert()
         if not has_alert:
             self._changes = HealthChanges()
@@ -124,4 +129,4 @@ class HealthMonitor:
         return self._report
 
     def _interval(self) -> float:
-        return OptionsInForce(cluster_options(self._cluster()[1]).values).milliseconds("health-check-interval") / 1000
+        return EffectiveOptions(cluster_options(self._cluster()[1]).values).milliseconds("health-check-interval") / 1000

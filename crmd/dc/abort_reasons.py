@@ -1,7 +1,6 @@
-"""Which changes of the CIB make the last computation out of date (a pure function).
+"""Decides which CIB changes abort the current transition and require a new scheduler run.
 
-Changes that the DC wrote itself as part of a transition do not come here: it knows what they mean. What comes here was
-written by people, tools and other programs.
+Only changes by users and other programs are checked here. The DC handles its own writes directly.
 """
 
 from __future__ import annotations
@@ -11,7 +10,7 @@ from enum import IntEnum
 
 import msgspec
 
-from cib.typed.changes import (
+from cib.typed_views.change_events import (
     AttributeChanged,
     AttributesRemoved,
     Change,
@@ -29,21 +28,21 @@ from cib.values.scalars import INFINITY
 from lrmd.messages import OperationStatus
 
 _CIB_ATTRIBUTES = ("have-quorum", "no-quorum-panic")
-"""Attributes of `cib` that the policy engine reads."""
+"""The attributes of the `cib` element that the scheduler reads."""
 
 
 class Due(IntEnum):
-    """When the policy engine has to look again; the greater one counts."""
+    """How urgently the scheduler must run again. The higher value takes precedence."""
 
     NOT = 0
     SOON = 1
-    """Only the configuration changed, by somebody's will: more of it may follow, and can be looked at together."""
+    """Only the configuration changed. More changes may follow and can share one scheduler run."""
     NOW = 2
-    """Something happened in the cluster: a recovery may depend on it."""
+    """The cluster's state changed, so a recovery may be waiting."""
 
 
 class Abort(msgspec.Struct, frozen=True):
-    """Why, and which synapses may still start: those of at least this priority."""
+    """A request to abort a transition. Only actions with at least this `priority` may still start."""
 
     reason: str
     priority: int = INFINITY
@@ -51,7 +50,7 @@ class Abort(msgspec.Struct, frozen=True):
 
 
 def abort_for(changes: Iterable[Change]) -> Abort | None:
-    """The first reason among these changes; None if none of them matters."""
+    """Return a transition abort request for the first CIB change that affects scheduling, or None if none does."""
     found = [(reason, change) for change in changes if (reason := _reason(change))]
     if not found:
         return None
@@ -73,11 +72,15 @@ def _reason(change: Change) -> str:
             return f"the state of {node} was removed"
         case OperationRecorded():
             pending = change.status == OperationStatus.PENDING
-            return "" if pending else f"a result of {change.operation_key} on {change.node} was written by hand"
+            return (
+                ""
+                if pending
+                else (f"a result of {change.operation_key} on {change.node} was written by hand into the CIB")
+            )
         case OperationForgotten(node, resource):
-            return f"a result of {resource} on {node} was removed"
+            return f"an operation result of {resource} on {node} was removed from the CIB"
         case ResourceHistoryRemoved(node, resource):
-            return f"the history of {resource or 'everything'} on {node} was removed"
+            return f"the operation history of {resource or 'all resources'} on {node} was removed"
         case AttributeChanged(node, name):
             return f"attribute {name} of {node} changed"
         case AttributesRemoved(node):

@@ -1,9 +1,11 @@
-"""The DC's head: takes the members in, agrees on the CIB, keeps node states true, and decides when to compute.
+"""The DC's main logic: joins the members, chooses the CIB, records node states and decides when to run the scheduler.
 
-One call of `advance` after each event does whatever can be done next; each step has its precondition in one place:
-members are acknowledged when all have told their state; their state is written when all confirmed; the policy engine
-is asked when nothing is being written or held back, nor in flight but what takes long; a graph begins when nothing
-changed meanwhile.
+`advance` is called after every event and checks the precondition of each step:
+
+1. Joins are acknowledged when all members have reported their state.
+2. Node states are written when all members have confirmed.
+3. The scheduler runs when no write or delay is pending, and only slow operations are in flight.
+4. The resulting graph starts if nothing changed during the scheduler run.
 """
 
 from __future__ import annotations
@@ -12,11 +14,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cib.replication.history import Relation, choose, relation
+from cib.replication.version_history import Relation, choose, relation
 from crmd.dc.abort_reasons import Due
-from crmd.dc.cib_choice import chosen_member
-from crmd.dc.execution import Execution
+from crmd.dc.action_execution import Execution
+from crmd.dc.client_requests import DcClients
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join, JoinMember, JoinPhase
+from crmd.dc.newest_cib_selection import chosen_member
+from crmd.dc.node_states import NodeRegister
 from crmd.dc.outbox import (
     ActionWritten,
     AdoptCib,
@@ -34,13 +39,10 @@ from crmd.dc.outbox import (
     TakeRole,
     Upkeep,
 )
-from crmd.dc.pending_operations import entries
-from crmd.dc.private_changes import PrivateChanges
-from crmd.dc.register import NodeRegister
+from crmd.dc.pending_operations import pending_updates
+from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.dc.remote.nodes import RemoteNodes
-from crmd.dc.resets import Resets
-from crmd.dc.tool_requests import DcClients
-from crmd.dc.withheld import WithheldActions
+from crmd.dc.withheld_action_retry import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
@@ -54,39 +56,42 @@ from crmd.peer_messages import (
     Results,
     Term,
 )
-from crmd.recorded import other_manager
+from crmd.recorded import other_cluster_manager
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.left_running import sentence, withhold, without_starts
+from crmd.recorded.resources_left_running import withheld_notice, withhold, without_starts
 from crmd.states import FsaInput, State
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
-from ipc.notice import OTHER, Notices, Topic
-from ipc.units import Milliseconds
+from ipc.status_notices import OTHER, Notices, Topic
+from ipc.time_units import Milliseconds
 from pengine.graph import Busy, Graph
 
-BEAT_TIMER = Timer(Whose.DC, "beat")
-RECHECK_TIMER = Timer(Whose.DC, "recheck")
-HOLD_TIMER = Timer(Whose.DC, "hold")
-BURST_TIMER = Timer(Whose.DC, "burst")
+BEAT_TIMER = Timer(TimerOwner.DC, "beat")
+RECHECK_TIMER = Timer(TimerOwner.DC, "recheck")
+HOLD_TIMER = Timer(TimerOwner.DC, "hold")
+BURST_TIMER = Timer(TimerOwner.DC, "burst")
 BURST_MS = 100
-"""Changes of the configuration that follow each other are looked at together, once in this time. The first is looked at
-at once, and so is everything that happens in the cluster."""
-FETCH_TIMER = Timer(Whose.DC, "fetch")
-RETRY_TIMER = Timer(Whose.DC, "retry")
+"""The minimum interval between scheduler runs for configuration changes. Cluster events are never delayed."""
+FETCH_TIMER = Timer(TimerOwner.DC, "fetch")
+RETRY_TIMER = Timer(TimerOwner.DC, "retry")
 RETRY_MS = 1000
 RECHECK_MIN_MS = 500
 
 
 class Hold(NamedTuple):
-    """Nothing is computed before a time."""
+    """A delay during which the scheduler is not run."""
 
     until: Milliseconds
     reason: str
-    """What is waited for: `of stop-grace`."""
+    """The end of the log message "waiting N ms", such as "for stop-grace to expire"."""
 
 
 class Coordinator:
-    """One term of this node as DC. A new term is a new coordinator; what outlives terms is given to it."""
+    """The DC's main logic: it lets nodes join, runs the scheduler and executes transitions.
+
+    A new instance is created each time this node is elected DC. State that must survive an election is passed to the
+    constructor.
+    """
 
     def __init__(
         self,
@@ -97,15 +102,15 @@ class Coordinator:
         cib: CibView,
         execution: Execution,
         join: Join,
-        resets: Resets,
+        resets: ClusterFencingStatus,
         private: PrivateAttributes,
         cluster: ClusterSettings,
         last_request: int = 0,
     ) -> None:
-        """`last_request` is the number of this node's last question to the policy engine in its earlier terms.
+        """Create the DC's main logic after this node has won an election.
 
-        An answer to that may still come: taken for one to a question of this term, it would be a decision about a
-        document of the past.
+        `last_request` is the number of this node's last request to the scheduler. Numbering continues from there, so
+        that a late reply to a request from before the election cannot be mistaken for a current one.
         """
         self.term = term
         self.join = join
@@ -118,12 +123,12 @@ class Coordinator:
         self._held_resources: set[Busy] = set()
         """The resources that the last request omitted because their member is being fenced."""
         self._to_start = False
-        """Whether a graph waits until every member knows what was written of the nodes."""
+        """Whether a prepared graph is waiting for all members to confirm the node states."""
         self._topics: Notices = {}
         self._notes: tuple[str, ...] = ()
-        """What the policy engine noted last."""
+        """The notices from the last scheduler run."""
         self._plans: tuple[str, ...] = ()
-        """What the graph does that is being carried out."""
+        """Descriptions of the changes that the current transition makes."""
         self._outbox = outbox
         self._me = me
         self._settings = settings
@@ -134,25 +139,25 @@ class Coordinator:
         self._unfetched: set[str] = set()
         self._answered: set[str] = set()
         self._dirty = Due.NOT
-        """Whether the last computation is out of date."""
+        """Whether, and how urgently, the scheduler must run again."""
         self._burst_until = Milliseconds(0)
-        """Until then the policy engine is not asked because of the configuration alone."""
+        """The time before which configuration changes alone do not trigger a scheduler run."""
         self._in_burst = False
-        """Whether something waits for that."""
+        """Whether a scheduler run is waiting for `BURST_TIMER`."""
         self.last_request = last_request
         self._asked = 0
-        """The request that the policy engine is working on; 0: none."""
+        """The number of the outstanding scheduler request, or 0."""
         self._retry_at: Milliseconds | None = None
         self._hold = Hold(Milliseconds(0), "")
         self._held_until = Milliseconds(0)
-        """Until when HOLD_TIMER is set."""
+        """The time for which `HOLD_TIMER` is set."""
         self._only_stops = False
-        """Whether the last question was asked although something is waited for: see `must_stop`."""
+        """Whether the last scheduler run bypassed a delay, and so may only stop resources. See `must_stop`."""
         self._writes = 0
         self._left: dict[str, int] = {}
         self._quorum: Quorum = NO_QUORUM
         self._offset_ms = 0
-        self._said: DcStatus | None = None
+        self._published: DcStatus | None = None
 
     # beginning a term
 
@@ -168,32 +173,35 @@ class Coordinator:
         hold: Hold,
         now: Milliseconds,
     ) -> None:
-        """Offer to all members.
+        """Start acting as the DC by sending join offers to all members.
 
-        `known` are the members whose state was recorded in this node's term `previous`, the one before this.
-        `left` are nodes that said goodbye, with their last life. Nothing is computed before `hold` ends.
+        `previous` identifies this node's last period as DC, and `known` lists the members whose state it wrote to the
+        CIB in that period. `left` maps each node that left cleanly to its last incarnation number. `hold` delays the
+        first scheduler run.
         """
         self._left, self._hold, self._quorum = left, hold, quorum
         if own is not None:
             self._answered.add(self._me.name)
-            self.register.told(own, self._me.name)
+            self.register.on_join_request(own, self._me.name)
             self.remotes.joins.member_changed(self._me.name, own.connections, now)
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.begin(members, peers, own, now, known, previous)
         self._beat(now)
 
     def set_wall_offset(self, offset_ms: int) -> None:
-        """Wall clock minus monotonic clock."""
+        """Set the difference between the wall clock and the monotonic clock."""
         self._offset_ms = offset_ms
 
     # joins
 
     def is_outranked_by(self, request: JoinRequest) -> bool:
-        """Whether a member that answers late has a better CIB than the one that was agreed on without it.
+        """Return whether a member that joins late has a newer CIB than the one that this DC chose for the cluster.
 
-        While fewer than a majority have answered, nothing is confirmed in this term, and what is missing here may have
-        been acknowledged; the choice has to be made again. Once a majority has, its choice contains all of that, and
-        the stamp that this DC gave it beats whatever comes.
+        This can happen only if the DC compared the CIBs of a minority of the nodes, and so may have missed acknowledged
+        changes. Choosing again is then safe, because a DC without a majority has not acknowledged any write.
+
+        A CIB that was chosen among a majority contains every acknowledged change. It is marked with this DC's term of
+        office, which makes it newer than the CIB of any late member.
         """
         if not self._agreed or request.term != self.term:
             return False
@@ -201,65 +209,73 @@ class Coordinator:
         return choose([own, request.point]) == 1 and relation(own, request.point) is not Relation.SAME
 
     def outranking_round(self, request: JoinRequest) -> int | None:
-        """The round of an earlier DC of this view whose orders a member's executor would prefer to ours; None: none.
+        """Check whether a joining node's executor would reject this DC's requests because the DC's election round is
+        too low.
 
-        Where the controllers of all members died within one view, the count of the rounds died with them. The
-        executors did not: each refuses what is older than the newest order it has taken.
+        If so, return the round number that a new election must exceed. Otherwise return None.
+
+        An executor rejects requests from any round below the highest that it has accepted. This becomes a problem if
+        all controllers restart without a membership change. They then count rounds from 1 again, while the executors
+        keep running.
         """
         stamp = request.table.newest_stamp if request.table is not None else None
         if stamp is None or request.term != self.term:
             return None
         newest, term = Term(stamp.view, stamp.round, stamp.dc), self.term
-        # An earlier controller of this node may have been DC of a round of this number.
+        # A previous controller on this node may have been DC in a round with the same number.
         ours = newest == term and stamp.transition <= self.execution.number
         return newest.round if newest.view == term.view and not ours and not term.newer(newest) else None
 
-    def requested(self, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
-        """A member told its state."""
+    def on_join_request(self, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
+        """Handle a member's join request, which reports its state."""
         if self.execution.fencings.fenced.get(sender) == self._generation(sender):
             return
         before = self.join.find(sender)
         if sender == self._me.name and before is not None and before.request is not None:
-            # Our replica may have become another's since; our own attributes are those of before.
+            # The local CIB may have been replaced by another member's, so keep the attributes reported earlier.
             request = replace(request, attributes=before.request.attributes)
         if not self.join.requested(sender, request, now):
             return
         self._answered.add(sender)
-        self.register.told(request, sender)
+        self.register.on_join_request(request, sender)
         self.remotes.joins.member_changed(sender, request.connections, now)
         if self._agreed:
-            # Until it is acknowledged (again), its replica does not count.
+            # The member's replica does not count towards a majority until its join is acknowledged.
             self.take_role()
-        # What it was ordered and does not tell as being in flight never reached its executor, or was lost with it.
-        self.execution.node_away(sender, now)
+        # Requests that the member does not report as in flight never reached its executor, or were lost with it.
+        self.execution.node_unavailable(sender, now)
         if state is not State.INTEGRATION:
             self._rejoin(sender, "joins", state, now)
 
     def confirmed(self, sender: str, now: Milliseconds) -> None:
-        """A member's replica is at the agreed version."""
+        """Complete a member's join, after it has confirmed that its CIB is in sync with the DC's."""
         self.join.confirmed(sender, now)
 
     def results(self, sender: str, message: Results, now: Milliseconds) -> None:
-        """A member's results came."""
-        if self.join.joined(sender) and not self.join.told_later(sender, message.results):
-            self.execution.came(sender, message.results, now)
+        """Handle operation results from a joined member."""
+        if self.join.joined(sender) and not self.join.add_late_results(sender, message.results):
+            self.execution.receive_results(sender, message.results, now)
 
-    def unheard(self, state: State, now: Milliseconds) -> None:
-        """GATE_TIMER fired: whoever did not answer has to join again, and that has bounds of its own."""
-        for name in self.register.unheard():
+    def on_confirmation_timeout(self, state: State, now: Milliseconds) -> None:
+        """Make a member join again if it has not confirmed in time that it received the updated node states.
+
+        If the member still does not respond, the join timeout deals with it.
+        """
+        for name in self.register.unconfirmed():
             entry = self.join.find(name)
             assert entry is not None
             self.join.offer(name, now)
-            self._phase_changed(entry, "does not answer", state, now)
+            self._phase_changed(entry, "not responding", state, now)
 
-    def order_done(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
-        """A member answered an order whose outcome is no result for the CIB."""
+    def on_action_reply(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
+        """Handle a member's reply for an action that finished without a resource agent result to record in the CIB."""
         self.join.no_longer_in_flight(sender, message.key)
-        if not self.clients.order_done(message):
-            self.execution.order_done(sender, message, now)
+        self.clients.reloads.on_action_reply(sender, message)
+        if not self.clients.on_action_reply(message):
+            self.execution.on_action_reply(sender, message, now)
 
     def peer(self, name: str, peer_state: PeerState, state: State, now: Milliseconds) -> None:
-        """The state of a member's controller changed."""
+        """Handle a change in the state of a member's controller process."""
         before = self.join.find(name)
         phase = before.phase if before is not None else JoinPhase.GONE
         self.join.fencing = self._cib.options().stonith_enabled
@@ -269,30 +285,30 @@ class Coordinator:
             self._phase_changed(entry, f"controller {peer_state}", state, now)
 
     def voted_late(self, name: str, incarnation: int, state: State, now: Milliseconds) -> None:
-        """A controller that is new in this view showed itself."""
+        """Send a join offer to a new or returning controller that voted after the election had ended."""
         entry = self.join.find(name)
         if entry is None or (entry.request is not None and entry.request.incarnation == incarnation):
             joined = entry is not None and entry.phase is not JoinPhase.GONE
             if entry is None or joined:
                 return
-        self.join.tell_all(name)
+        self.join.require_full_state(name)
         self.join.offer(name, now)
-        self._phase_changed(entry, "new controller", state, now)
+        self._phase_changed(entry, "controller restarted", state, now)
 
     def join_expired(self, state: State, now: Milliseconds) -> None:
-        """Somebody did not come in time."""
+        """Handle the members whose join has timed out."""
         before = {entry.member.name: entry.phase for entry in self.join.members}
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.expired(now)
         for entry in self.join.members:
             if entry.phase is not before[entry.member.name]:
-                self._phase_changed(entry, "did not come in time", state, now)
+                self._phase_changed(entry, "did not join in time", state, now)
 
     def _phase_changed(self, entry: JoinMember, why: str, state: State, now: Milliseconds) -> None:
         if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE, JoinPhase.OFFERED):
-            self.register.away(entry.member.name, now)
+            self.register.member_unavailable(entry.member.name, now)
             self.remotes.joins.member_changed(entry.member.name, (), now)
-            self.clients.files.away(entry.member.name, now)
+            self.clients.files.member_unavailable(entry.member.name, now)
             if self._agreed:
                 self.take_role()
         entry.recorded = False
@@ -309,10 +325,13 @@ class Coordinator:
         entry = self.join.find(name)
         return entry.member.generation if entry is not None else 0
 
-    # the agreed CIB
+    # Choosing the CIB
 
     def _agree(self, now: Milliseconds) -> bool:
-        """Whether the CIB is agreed; begins to fetch the chosen one where it is another's."""
+        """Choose the most up-to-date CIB among the members, and return whether this node already has it.
+
+        If another member has it, start fetching it.
+        """
         if self._fetching:
             return False
         if self._agreed:
@@ -324,32 +343,37 @@ class Coordinator:
             and entry.request is not None
             and entry.member.name not in self._unfetched
         ]
-        self._answered = {entry.member.name for entry in candidates}  # only histories that are compared count
+        # Only the histories that are compared count towards a majority.
+        self._answered = {entry.member.name for entry in candidates}
         chosen = chosen_member(candidates, self._me.name)
         if chosen.member.name == self._me.name:
             self._agreed = True
             return True
         self._fetching = chosen.member.name
-        self._outbox.note("info", "join.fetch", f"the CIB of {self._fetching} is the newest", node=self._fetching)
-        self._outbox.say(self._fetching, FetchCib(self.term))
+        self._outbox.note("info", "join.fetch", f"fetching the newest CIB from {self._fetching}", node=self._fetching)
+        self._outbox.send(self._fetching, FetchCib(self.term))
         self._outbox.timer(FETCH_TIMER, now + self._settings.join_bound_ms * self._fetch_attempt)
         return False
 
-    def cib_here(self, sender: str, message: CibHere) -> None:
-        """The chosen CIB came. Nothing is agreed before it is this node's (`foreign_operations`): it may take long to
-        read, and with the role of a DC the replica would begin from the document that it has."""
+    def on_cib_fetched(self, sender: str, message: CibHere) -> None:
+        """Pass the newest CIB, which the DC fetched from another member, to the local CIB replica.
+
+        The join then pauses until the replica has parsed and installed that CIB, and `adopted` is called. If the join
+        continued earlier, the replica would distribute its old CIB to the other nodes.
+        """
         if sender == self._fetching and message.term == self.term:
             self._outbox.cancel(FETCH_TIMER)
             self._outbox.put(AdoptCib(message.document, message.point, message.settled))
 
     def adopted(self, now: Milliseconds) -> None:
-        """The chosen CIB is this node's now.
+        """Continue the join after the CIB fetched from another member has replaced the local one.
 
-        It does not have what this DC recorded before, so whoever told its state in short has to tell all of it.
+        That CIB lacks the resource states that this DC recorded earlier. Members that omitted their resource state from
+        their join request must therefore report it now.
         """
         self._fetching = ""
         self._agreed = True
-        self.join.tell_all()
+        self.join.require_full_state()
         for entry in self.join.members:
             if entry.phase is not JoinPhase.REQUESTED or entry.request is None or entry.request.table is not None:
                 continue
@@ -360,38 +384,48 @@ class Coordinator:
                 self.join.offer(entry.member.name, now)
 
     def fetch_timed_out(self, now: Milliseconds) -> None:
-        """Have the member with the chosen CIB join again, and allow more time for the next attempt.
+        """Handle a timeout while fetching the newest CIB from a member. Make that member join again, and allow more
+        time for the next fetch.
 
-        That CIB may hold acknowledged changes, so it is passed over only if the member does not join.
+        The DC falls back to an older CIB only if the member fails to rejoin, because doing so could lose acknowledged
+        changes.
         """
         if name := self._fetching:
-            self.fetch_failed("it did not come in time")
+            self.fetch_failed("timed out")
             self._unfetched.discard(name)
             self._fetch_attempt += 1
             self.join.offer(name, now)
 
     def fetch_failed(self, why: str) -> None:
-        """The chosen CIB did not come, or was of no use: choose among the others."""
+        """Exclude a CIB that could not be fetched or parsed, so that another member's is chosen."""
         if self._fetching:
-            self._outbox.note("warning", "join.fetch_failed", f"the CIB of {self._fetching} could not be had: {why}")
+            self._outbox.note("warning", "join.fetch_failed", f"cannot fetch the CIB from {self._fetching}: {why}")
             self._unfetched.add(self._fetching)
             self._fetching = ""
             self._agreed = False
 
-    # what is next
+    # Advancing
 
     @property
     def must_stop(self) -> bool:
-        """Whether others count on the end of what runs here, by the clock: then its stops wait for nothing."""
+        """Whether this partition must stop its resources immediately, because it has no quorum and fencing is disabled.
+
+        Without fencing, the quorate partition starts the same resources after a fixed time. Any delay here could leave
+        them running twice.
+        """
         options = self._cib.options()
         return not (self._quorum.quorate or options.stonith_enabled or options.no_quorum_policy in ("ignore", "freeze"))
 
     def advance(self, state: State, now: Milliseconds, *, emptying: bool = False) -> None:
-        """Do what can be done next; to be called again whenever the state changed. `emptying`: a lost node is."""
+        """Perform the DC's next step, such as completing the join or running the scheduler, if it is now possible.
+
+        Call this again after every change of state. `emptying` is true while a lost node is still stopping its
+        resources.
+        """
         if self._only_stops and not emptying and now >= self._hold.until:
             self._only_stops = False
-            self.execution.abort("nothing is waited for any more", now)
-        self.execution.look_at_ended(now)
+            self.execution.abort("the wait for other nodes has ended", now)
+        self.execution.check_excluded_resources(now)
         self.remotes.check_watched(now)
         self._dirty = max(self._dirty, self.execution.take_recompute())
         match state:
@@ -404,9 +438,9 @@ class Coordinator:
                 elif not self.join.requests_in or any(e.phase is JoinPhase.REQUESTED for e in self.join.members):
                     self._outbox.put(Happened(FsaInput.REJOIN))
             case State.POLICY_ENGINE:
-                self._ask(now, emptying=emptying)
+                self._request_schedule(now, emptying=emptying)
             case State.TRANSITION_ENGINE:
-                if self._to_start and self.register.all_know:
+                if self._to_start and self.register.all_confirmed:
                     self._to_start = False
                     self.execution.start(now)
                 if not self.execution.busy:
@@ -420,23 +454,31 @@ class Coordinator:
                 pass
 
     def finalize(self, now: Milliseconds) -> None:
-        """Tell those that requested that they are in, then let the replicas agree (in this order: a replica must know
-        its DC before it hears from it)."""
+        """Acknowledge the join requests, then start CIB replication.
+
+        The order matters, because a replica must know its DC before it receives the DC's messages.
+        """
         private = self.private.gather()
         for name in self.join.acked(now):
             if name != self._me.name:
-                self._outbox.say(name, JoinAck(self.term, private, remote_nodes=True))
+                self._outbox.send(name, JoinAck(self.term, private, remote_nodes=True))
         self.join.expired(now)
         self.take_role()
 
     def take_role(self) -> None:
-        """Tell the replica who takes part, as soon as it has the CIB that everybody is to begin from."""
+        """Make the local CIB the primary copy that the other nodes replicate.
+
+        This happens only after the newest CIB among the joining nodes has been installed locally.
+        """
         if not self._agreed:
             return
         self._outbox.put(TakeRole(self.taking_part()))
 
     def taking_part(self) -> tuple[str, ...]:
-        """The members whose replica follows this DC; its own does so also while its executor is waited for."""
+        """Return the members that replicate the CIB from this DC.
+
+        The local node is included even before it has joined.
+        """
         return tuple(
             entry.member.name
             for entry in self.join.members
@@ -444,42 +486,48 @@ class Coordinator:
         )
 
     def record(self, now: Milliseconds) -> bool:
-        """Write what the members told, and what became of those that are not here; whether this node is among them."""
+        """Write the state of all nodes to the CIB.
+
+        Return True if this is the first time since its election that the DC has written its own state.
+        """
         own = self._me.name not in self.recorded_members()
-        self.execution.disturbed_at = None  # all is known now, and nothing more is to be expected
+        self.execution.disturbed_at = None  # All members have reported, so skip transition-delay.
         self.register.record(self._quorum, self._left, now)
         self.remotes.joins.members_recorded(now)
         return own
 
-    def nodes_reset_themselves(self, now: Milliseconds) -> None:
-        """Some have promised it: where there is no device, nothing was started without that."""
+    def record_watchdog_fencing(self, now: Milliseconds) -> None:
+        """Enable the `have-watchdog` property when watchdog self-fencing becomes available.
+
+        Resources can then start without a fence device.
+        """
         if self._agreed and self._quorum.config_writes and (requests := self._cib.missing_watchdog()):
-            self._outbox.write(Upkeep("that nodes have a watchdog"), requests, force=True)
-            self.execution.abort("nodes reset themselves by their watchdog", now)
+            self._outbox.write(Upkeep("enable have-watchdog"), requests, force=True)
+            self.execution.abort("watchdog self-fencing became available", now)
 
     @property
     def answered(self) -> tuple[str, ...]:
-        """The members that told their CIB's history in this term."""
+        """The members that have sent their CIB version history to this DC since its election."""
         return tuple(sorted(self._answered))
 
-    # computing
+    # Scheduling
 
     def compute(self) -> None:
-        """The last computation is out of date."""
+        """Request a new scheduler run."""
         self._dirty = self._dirty or Due.NOW
 
-    def _ask(self, now: Milliseconds, *, emptying: bool) -> None:
+    def _request_schedule(self, now: Milliseconds, *, emptying: bool) -> None:
         if self._asked or self._writes or self._retry_at is not None or not self.execution.may_compute(now):
             return
         if self._quorum.config_writes and (requests := self._cib.outdated_watchdog()):
-            self._outbox.write(Upkeep("that no watchdog counts"), requests, force=True)
+            self._outbox.write(Upkeep("disable have-watchdog"), requests, force=True)
             return
         if requests := self._cib.stray_states():
-            self._outbox.write(Upkeep("what is known of a node under its new id"), requests)
+            self._outbox.write(Upkeep("move node_state entries in the CIB to their nodes' new IDs"), requests)
             return
-        self.private.end_with_machines()
+        self.private.clear_stale_remote_nodes()
         if requests := self.remotes.upkeep(self._quorum):
-            self._outbox.write(Upkeep("which remote nodes are used"), requests)
+            self._outbox.write(Upkeep("record whether remote nodes are in use"), requests)
             return
         if now < self.remotes.joins.wait_until and self.remotes.joins.pending:
             if self._held_until != self.remotes.joins.wait_until:
@@ -512,16 +560,21 @@ class Coordinator:
         self._asked = self.last_request
         # The stops that follow a loss of quorum must not wait for a fence device.
         self._held_resources = self.register.held_resources() if self._quorum.quorate else set()
-        self._outbox.put(AskSchedule(self._asked, tuple(sorted({*self.execution.tell_busy(), *self._held_resources}))))
+        self._outbox.put(
+            AskSchedule(self._asked, tuple(sorted({*self.execution.exclude_busy_resources(), *self._held_resources})))
+        )
 
     def _transition_delay(self) -> Hold:
-        """Counted from the first event, so that decisions come also where something happens all the time."""
+        """Return the delay that the `transition-delay` property imposes on the next scheduler run.
+
+        The delay starts at the first event that requires a run, so later events cannot postpone the run indefinitely.
+        """
         since, delay = self.execution.disturbed_at, self._cib.options().transition_delay_ms
-        return Hold(Milliseconds(since + delay if since is not None else 0), "for more to happen (transition-delay)")
+        return Hold(Milliseconds(since + delay if since is not None else 0), "for further events (transition-delay)")
 
     @property
     def advice(self) -> Notices:
-        """What people should be told."""
+        """The DC's notices for the cluster status."""
         notices = {text: self._topics.get(text, OTHER) for text in (*self._notes, *self._plans)}
         notices |= self.register.advice | self.remotes.advice
         if reason := self.execution.repetition.reason:
@@ -538,36 +591,38 @@ class Coordinator:
         state: State,
         now: Milliseconds,
     ) -> None:
-        """The policy engine answered."""
+        """Handle the scheduler's result: discard it if outdated, or remove unsafe actions and prepare the
+        transition.
+        """
         if request != self._asked:
             return
         self._asked = 0
         self._dirty = max(self._dirty, self.execution.take_recompute())
-        if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.is_as_told:
+        if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.all_busy_excluded:
             return
         planned = graph
         graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)
-        # On a member that is given nothing yet nobody looks what runs.
+        # A member that is held back is not probed, so its mark still applies.
         probed = self.register.probed()
         absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)
         graph, withheld = withhold(graph, absent, len(self._cib.node_names()))
         if withheld:
-            notes = (*notes, sentence(withheld))
+            notes = (*notes, withheld_notice(withheld))
         if self._only_stops:
             graph = without_starts(graph, len(self._cib.node_names()))
         if unprobed := self.register.unprobed:
             graph = without_starts(graph, len(self._cib.node_names()))
-            notes = (*notes, f"Nothing is started before the reset of {', '.join(unprobed)} is over.")
+            notes = (*notes, f"No resources will be started until the fencing of {', '.join(unprobed)} has finished.")
         if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
-            graph = other_manager.looks_only(graph)
-            notes, plans = (*notes, other_manager.sentence(elsewhere)), ()
+            graph = other_cluster_manager.probes_only(graph)
+            notes, plans = (*notes, other_cluster_manager.passive_notice(elsewhere)), ()
         self._withheld.decided(planned, graph, now, partial=bool(self._held_resources))
         actions = self.execution.prepare(graph)
         busy = self.execution.busy
         for plan in plans if actions else ():
             if plan not in self._plans:
                 self._outbox.note("notice", "transition.plan", plan)
-        # Where nothing can be done, what should be done stays worth telling.
+        # If no action can run, keep reporting the planned changes as notices.
         self._topics = topics
         self._notes, self._plans = (notes, plans) if busy else ((*notes, *plans), ())
         number = self.execution.number
@@ -581,15 +636,18 @@ class Coordinator:
             self._outbox.put(Happened(FsaInput.NOTHING_TO_DO))
 
     def retry_withheld(self, now: Milliseconds) -> None:
-        """Handle WITHHELD_TIMER: decide again, without aborting the transition in progress."""
+        """Run the scheduler again to retry actions that were withheld as unsafe, when WITHHELD_TIMER expires.
+
+        The transition in progress is not aborted.
+        """
         self._withheld.expired()
-        self.execution.look_again(now)
+        self.execution.request_scheduler_run(now)
 
     def schedule_failed(self, request: int, reason: str, now: Milliseconds) -> None:
-        """The policy engine could not answer: again, after a moment. The same reason is told once."""
+        """Retry a failed scheduler run after a short delay. A repeated error is logged only once."""
         if request == self._asked:
             self._asked = 0
-            text = f"nothing is decided: {reason}"
+            text = f"the scheduler failed, so no resources can be started, stopped or recovered: {reason}"
             if text not in self._notes:
                 self._notes = (text,)
                 self._outbox.note("error", "schedule.failed", text)
@@ -600,24 +658,37 @@ class Coordinator:
         self._outbox.timer(RETRY_TIMER, self._retry_at)
 
     def retry(self) -> None:
-        """RETRY_TIMER fired."""
+        """Allow scheduler runs again after the retry delay."""
         self._retry_at = None
 
     def execute(self) -> None:
-        """Begin the graph, as soon as every member knows what was recorded of the nodes."""
+        """Start the prepared transition as soon as all members have confirmed that they received the updated node
+        states.
+        """
         self._to_start = True
 
-    def rest(self, now: Milliseconds) -> None:
-        """Nothing to do: look again after the recheck interval, or when the graph says that something changes."""
+    def enter_idle(self, now: Milliseconds) -> None:
+        """Enter the idle state and set the timer for the next periodic or time-based scheduler run.
+
+        Also clean up the node attributes which record that a node stopped with resources still running, or was run by
+        another cluster manager. They are deleted once the node's resources have been probed.
+        """
         if not self.execution.unfinished:
-            # What the graph was to do is done: nobody shall read that a node "must be fenced" which was.
+            # The plan is complete. Drop it, so that the status does not say that a fenced node must be fenced.
             self._plans = ()
-            # Every resource was probed on the members, so their histories say what a mark said.
+            # All resources have been probed on these members, so their histories supersede their marks.
             marks = self._cib.under_other_manager().items()
-            going = [name for name, mark in marks if other_manager.is_about_to_go(mark, self._generation(name))]
+            going = [name for name, mark in marks if other_cluster_manager.is_about_to_go(mark, self._generation(name))]
             probed = (name for name in self.register.probed() if not self._withheld.may_include_probe(name))
             if requests := self._cib.clear_marks(name for name in probed if name not in going):
-                self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
+                self._outbox.write(
+                    Upkeep(
+                        "delete the node attributes that warn of resources left running or of another "
+                        "cluster manager, now that the nodes have been probed"
+                    ),
+                    requests,
+                    force=True,
+                )
         wait = self._cib.options().cluster_recheck_interval_ms
         graph = self.execution.graph
         if graph is not None and graph.recheck_at is not None:
@@ -626,20 +697,20 @@ class Coordinator:
         if wait:
             self._outbox.timer(RECHECK_TIMER, now + wait)
 
-    # the CIB's answers
+    # Results of CIB writes
 
     def write_begins(self, purpose: Purpose) -> None:
-        """A write of this term was given to the replica."""
+        """Count a CIB write as pending, which delays the next scheduler run."""
         if not isinstance(purpose, NodesEntered):
             self._writes += 1
 
     def written(self, purpose: Purpose, ok: bool, reason: str, now: Milliseconds) -> None:
-        """A write ended."""
+        """Pass the result of a CIB write to the component that requested it."""
         if not isinstance(purpose, NodesEntered):
             self._writes -= 1
         if not ok:
             self._outbox.note(
-                "error", "cib.refused", f"the CIB refused a write: {reason}", purpose=type(purpose).__name__
+                "error", "cib.refused", f"the DC could not update the CIB: {reason}", purpose=type(purpose).__name__
             )
         match purpose:
             case ResultsRecorded():
@@ -664,43 +735,46 @@ class Coordinator:
                 pass
 
     def quorum(self, quorum: Quorum, state: State, hold: Hold, now: Milliseconds) -> None:
-        """Quorum changed within the view."""
+        """Handle the gain or loss of quorum without a change of membership."""
         self._quorum, self._hold = quorum, max(self._hold, hold)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             self.register.quorum(quorum)
             self.execution.abort("quorum changed", now)
 
-    # sign of life
+    # Status broadcasts
 
     def _beat(self, now: Milliseconds) -> None:
         self._outbox.timer(BEAT_TIMER, now + self._settings.beat_ms)
 
     def beat(self, state: State, advice: Notices, now: Milliseconds) -> None:
-        """BEAT_TIMER fired."""
-        self._outbox.say("", self._status(state, advice, self._cib.wall))
+        """Broadcast the DC's periodic status message.
+
+        Also write a "pending" entry to the CIB history for each long-running operation.
+        """
+        self._outbox.send("", self._status(state, advice, self._cib.wall))
         self._beat(now)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE) and (
-            requests := entries(self._cib, self.execution.under_way(), now)
+            requests := pending_updates(self._cib, self.execution.under_way(), now)
         ):
-            self._outbox.write(Upkeep("what is under way"), requests)
+            self._outbox.write(Upkeep("record pending operations"), requests)
 
-    def tell(self, state: State, advice: Notices) -> None:
-        """Tell the members what changed."""
+    def publish_status(self, state: State, advice: Notices) -> None:
+        """Broadcast the DC's status if it has changed."""
         status = self._status(state, advice, 0)
-        if status != self._said:
-            self._said = status
-            self._outbox.say("", status)
+        if status != self._published:
+            self._published = status
+            self._outbox.send("", status)
 
     def _status(self, state: State, advice: Notices, wall: int) -> DcStatus:
-        shared = tuple(ability for ability in ABILITIES if self.join.all_know(ability))
+        shared = tuple(ability for ability in ABILITIES if self.join.all_support(ability))
         return DcStatus(self.term, state.value, self.idle(state), tuple(advice), wall, shared, tuple(advice.values()))
 
     def idle(self, state: State) -> bool:
-        """Whether there is nothing left to do."""
+        """Return whether the DC has no transition, scheduler run or CIB write pending."""
         return state is State.IDLE and not self._dirty and not self._writes and not self._only_stops
 
     def recorded_members(self) -> dict[str, Member]:
-        """Members whose state the CIB has, by this term's word."""
+        """Return the members whose state has been written to the CIB in this term."""
         return {
             entry.member.name: entry.member
             for entry in self.join.members
@@ -708,12 +782,17 @@ class Coordinator:
         }
 
     def known_to_next_term(self) -> dict[str, Member]:
-        """Of these, those that need not tell their state again.
+        """Return the members that need not report their full resource state again if this node is re-elected DC,
+        because the CIB already has it.
 
-        Not where something stands as under way: that is the DC's own word, and the order may never have been taken.
+        A member with a "pending" operation in the CIB is not included. That entry may be wrong, because the member may
+        never have received the operation.
         """
         known = self.recorded_members()
         for node, operation, _ in self.execution.under_way():
-            if node in known and self._cib.under_way(node, operation.resource, operation.transition_key) is not None:
+            if (
+                node in known
+                and self._cib.pending_entry(node, operation.resource, operation.transition_key) is not None
+            ):
                 del known[node]
         return known

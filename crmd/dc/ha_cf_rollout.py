@@ -1,7 +1,7 @@
-"""Changes of ha.cf and authkeys on all members, for tools: one after the other, and first as a trial.
+"""Applies changes to ha.cf and authkeys on all members, one change at a time.
 
-A change is made only where the trial says that it can be made everywhere, and that the members hear each other then:
-nobody seals with a key before all have it, and none is dropped with which anybody seals.
+A dry run comes first. The change is applied only if it succeeds on every member and the members can still communicate
+afterwards: no node may use a key that another node lacks.
 """
 
 from __future__ import annotations
@@ -13,24 +13,24 @@ from crmd.dc.outbox import DcOutbox
 from crmd.messages import ChangeFiles, Failed, FilesChanged, NodeFiles
 from crmd.peer_messages import FILES, FilesOrder, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.config.key_compatibility import ADVICE, accepts, key_conflicts
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from ipc import exit_codes
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
-FILES_TIMER = Timer(Whose.DC, "files")
+FILES_TIMER = Timer(TimerOwner.DC, "files")
 ANSWER_MS = 60_000
-"""For names in ha.cf that are looked up."""
+"""How long to wait for a member. It allows for slow resolution of the host names in ha.cf."""
 NOT_ALL = (
-    "this takes a cluster whose members are all up, have joined, and are of a version that can do it",
-    ("update nodes of version 0.1.0 first, or change the files on each node and restart it, one after the other",),
+    "changing ha.cf or authkeys online requires all members to have joined and to run a version that supports it",
+    ("upgrade any nodes that run version 0.1.0, or edit the files on each node and perform a rolling restart",),
 )
-"""What is said, and what to do."""
+"""The error message and advice for a cluster in which some member cannot apply the change."""
 
 
 class FileChanges:
-    """Owns the change that is being made, and those that wait for it."""
+    """Queues changes to ha.cf and authkeys, and rolls each one out to all members."""
 
     def __init__(self, outbox: DcOutbox, term: Term, cib: CibView, join: Join) -> None:
         self._outbox = outbox
@@ -38,66 +38,70 @@ class FileChanges:
         self._cib = cib
         self._join = join
         self._queue: deque[tuple[str, int, ChangeFiles]] = deque()
-        """The first is being made."""
+        """The queued changes. The first one is in progress."""
         self._number = 0
         self._trial = True
         self._answers: dict[str, FilesTaken | None] = {}
-        """None: it has not answered yet."""
+        """Each member's reply, or None while it is outstanding."""
 
-    def asked(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
-        """A tool wants a change."""
+    def submit(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
+        """Queue a client's change to ha.cf or authkeys, and start it if no other change is in progress."""
         self._queue.append((origin, message.number, request))
         if len(self._queue) == 1:
             self._begin(now)
 
     def _begin(self, now: Milliseconds) -> None:
         while self._queue:
-            if self._join.all_know(FILES):
-                self._order(now, trial=True)
+            if self._join.all_support(FILES):
+                self._send_to_members(now, trial=True)
                 return
             self._refuse(*NOT_ALL)
 
-    def _order(self, now: Milliseconds, *, trial: bool) -> None:
+    def _send_to_members(self, now: Milliseconds, *, trial: bool) -> None:
         _, _, request = self._queue[0]
         self._number += 1
         self._trial = trial
         self._answers = {entry.member.name: None for entry in self._join.members}
         for name in self._answers:
-            self._outbox.say(name, FilesOrder(self._term, TakeFiles(self._number, request.change, trial)))
+            self._outbox.send(name, FilesOrder(self._term, TakeFiles(self._number, request.change, trial)))
         self._outbox.timer(FILES_TIMER, now + ANSWER_MS)
 
-    def answered(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
-        """A member said what came of it."""
+    def on_reply(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
+        """Record a member's result for the current change to ha.cf or authkeys, or for its dry run."""
         if taken.number == self._number and self._answers.get(sender, taken) is None:
             self._answers[sender] = taken
-            self._go_on(now)
+            self._advance(now)
 
-    def away(self, name: str, now: Milliseconds) -> None:
-        """A member's controller ended: it will not answer."""
+    def member_unavailable(self, name: str, now: Milliseconds) -> None:
+        """Mark the current change to ha.cf or authkeys as failed on a member whose controller exited before
+        replying.
+        """
         if name in self._answers and self._answers[name] is None:
-            text = "its controller ended before it had answered"
+            text = "the controller exited before it replied"
             self._answers[name] = FilesTaken(self._number, ok=False, problems=(text,))
-            self._go_on(now)
+            self._advance(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """FILES_TIMER fired."""
-        late = FilesTaken(self._number, ok=False, problems=(f"it did not answer within {ANSWER_MS // 1000} s",))
+        """Mark the current change to ha.cf or authkeys as failed on each member that has not replied in time."""
+        late = FilesTaken(self._number, ok=False, problems=(f"no reply within {ANSWER_MS // 1000} s",))
         self._answers = {name: taken or late for name, taken in self._answers.items()}
-        self._go_on(now)
+        self._advance(now)
 
-    def _go_on(self, now: Milliseconds) -> None:
+    def _advance(self, now: Milliseconds) -> None:
         answers = {name: taken for name, taken in self._answers.items() if taken is not None}
         if not self._queue or len(answers) < len(self._answers):
             return
         self._outbox.cancel(FILES_TIMER)
         _, _, request = self._queue[0]
         if self._trial and not request.trial:
-            wrong = [text for name, taken in answers.items() if not taken.ok for text in _told(name, taken)]
-            if wrong or (wrong := _apart(answers) or _unsafe_switch(answers)):
-                self._refuse("nothing was changed anywhere, because it can't be done on every member", tuple(wrong))
+            wrong = [text for name, taken in answers.items() if not taken.ok for text in _member_errors(name, taken)]
+            if wrong or (wrong := _missing_keys(answers) or _unsafe_switch(answers)):
+                self._refuse(
+                    "no files were changed, because the change cannot be applied on every member", tuple(wrong)
+                )
                 self._begin(now)
             else:
-                self._order(now, trial=False)
+                self._send_to_members(now, trial=False)
             return
         members = tuple(NodeFiles(name, taken) for name, taken in answers.items())
         off = tuple(name for name in self._cib.node_names() if name not in answers)
@@ -110,10 +114,10 @@ class FileChanges:
     def _answer(self, reply: FilesChanged | Failed) -> None:
         origin, number, _ = self._queue.popleft()
         self._answers = {}
-        self._outbox.say(origin, ForwardAnswer(number, reply))
+        self._outbox.send(origin, ForwardAnswer(number, reply))
 
 
-def _told(name: str, taken: FilesTaken) -> list[str]:
+def _member_errors(name: str, taken: FilesTaken) -> list[str]:
     return [f"{name}: {problem}" for problem in taken.problems]
 
 
@@ -121,13 +125,18 @@ def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
     return [f"{conflict}: {ADVICE}" for conflict in key_conflicts(answers).values()]
 
 
-def _apart(answers: dict[str, FilesTaken]) -> list[str]:
-    """Who would seal with a key that others have not. Whatever is changed, each member goes on with its files as a
-    whole, and somebody may have edited them."""
+def _missing_keys(answers: dict[str, FilesTaken]) -> list[str]:
+    """Return an error for each member that would use a key from authkeys that other members lack.
+
+    The check is needed even for a change to ha.cf alone. Every change makes the members reload both files, which also
+    activates any manual edits.
+    """
     keys = {name: taken.keys for name, taken in answers.items() if taken.keys is not None}
     problems = []
     for name, own in keys.items():
         without = [other for other, theirs in keys.items() if not accepts(theirs, own)]
         if without:
-            problems.append(f"{name} would seal with its key {own.sealing}, which {', '.join(without)} would not have")
+            problems.append(
+                f"{name} would use key {own.sealing} in authkeys, but that key would be missing on {', '.join(without)}"
+            )
     return problems

@@ -1,11 +1,12 @@
-"""How a DC takes members in: for each member of the view where its join stands.
+"""The DC's side of the join protocol, which tracks the join phase of each member.
 
-The DC decides nothing while a member is on its way (OFFERED, REQUESTED, ACKED), or is away for a moment (ABSENT: its
-controller is being restarted). A bound ends each of these waits; then the member counts as GONE: part of the view, but
-with nobody to take orders, and the policy engine says what that means.
+The scheduler does not run while a member is joining (OFFERED, REQUESTED, ACKED) or its controller is restarting
+(ABSENT). After a timeout the member becomes GONE: it is still in the view but cannot run actions, and the scheduler
+decides how to recover.
 
-Without fencing that engine starts elsewhere at once what a member that is gone still runs. A member of the view has a
-living messaging layer, which has everything stopped before it says `gone`: it is waited for, for UNFENCED_BOUND_MS.
+Without fencing, the scheduler would immediately restart a GONE member's resources elsewhere. The member's heartbeat
+daemon is still alive and stops all resources before it reports `gone`, so the DC waits up to `UNFENCED_BOUND_MS` for
+that report.
 """
 
 from __future__ import annotations
@@ -18,28 +19,30 @@ from msgspec.structs import replace
 
 from crmd.outbox import Outbox
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term, result_key
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Member, PeerState
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import Finished
 
-JOIN_TIMER = Timer(Whose.DC, "join")
+JOIN_TIMER = Timer(TimerOwner.DC, "join")
 UNFENCED_BOUND_MS = 90_000
-"""Without fencing: how long a member of the view may take to come back or to say that its controller is gone. Longer
-than its messaging layer needs to find that a controller hangs, and to have everything stopped."""
+"""Without fencing, how long to wait for a member to rejoin or to report that its controller is gone.
+
+This exceeds the time that its supervisor needs to detect a hung controller and stop all resources.
+"""
 
 
 class JoinPhase(Enum):
-    """Where a member's join stands."""
+    """The progress of a member's join."""
 
     OFFERED = "offered"
     REQUESTED = "requested"
     ACKED = "acknowledged"
     CONFIRMED = "confirmed"
     ABSENT = "absent"
-    """Its controller is being started or restarted."""
+    """The member's controller is starting or restarting."""
     GONE = "gone"
-    """Its controller did not come (back) in time."""
+    """The member's controller did not join in time."""
 
 
 _EVER, _NEVER = Milliseconds(0), Milliseconds(2**62)
@@ -48,23 +51,25 @@ _AWAITED_FIRST = (JoinPhase.OFFERED, JoinPhase.ABSENT)
 
 @dataclass(slots=True)
 class JoinMember:
-    """One member of the view, as the DC sees it."""
+    """The DC's record of one cluster member and the progress of its join."""
 
     member: Member
     phase: JoinPhase
     deadline: Milliseconds
-    """Until when OFFERED, ACKED or ABSENT is waited for."""
+    """When the OFFERED, ACKED or ABSENT phase times out."""
     request: JoinRequest | None = None
     recorded: bool = False
-    """Whether the state that it told is in the CIB."""
+    """Whether the member's reported state has been written to the CIB."""
     missed: bool = False
-    """Whether people were told that it does not answer."""
+    """Whether the member's failure to respond has been logged."""
     since: Milliseconds = _EVER
-    """When it was last seen to be away, or was offered to."""
+    """When the member entered its current waiting phase."""
 
 
 class Join:
-    """The joins of one DC's term."""
+    """Tracks each member's progress through the join, in which the member accepts this DC and reports its resource
+    state.
+    """
 
     def __init__(
         self,
@@ -76,7 +81,10 @@ class Join:
         join_bound_ms: int,
         restart_bound_ms: int,
     ) -> None:
-        """`incarnation` is this node's controller's, which makes the offers."""
+        """Create the tracker of the members' joins to this DC.
+
+        `incarnation` identifies the local controller process in join offers.
+        """
         self._outbox = outbox
         self.term = term
         self._me = me.name
@@ -84,12 +92,12 @@ class Join:
         self._join_bound_ms = join_bound_ms
         self._restart_bound_ms = restart_bound_ms
         self.fencing = True
-        """Whether a member that counts as gone is fenced before anything of it is recovered; the DC keeps it true."""
+        """Whether a GONE member is fenced before its resources are recovered. The coordinator keeps this up to date."""
         self._members: dict[str, JoinMember] = {}
         self._known: dict[str, Member] = {}
         self._previous = NO_TERM
         self._answered_at = _EVER
-        """When a member last answered what it was asked."""
+        """When any member last replied during the join."""
 
     def begin(
         self,
@@ -100,15 +108,15 @@ class Join:
         known: dict[str, Member] | None = None,
         previous: Term = NO_TERM,
     ) -> None:
-        """Begin the term: offer to every member whose controller is there; wait for those that are being started.
+        """Send a join offer to each member whose controller is running, and wait for the controllers that are starting.
 
-        `known` are the members whose state was recorded in this node's earlier term `previous`: they need not tell it
-        all again.
+        Members in `known` need not report their full resource state, because this node recorded it in its `previous`
+        term as DC.
         """
         self._known, self._previous = dict(known or {}), previous
         for member in members:
             if member.name == self._me:
-                # Our own state is waited for without a bound: a DC without its executor decides nothing.
+                # The local join has no timeout, because a DC must not schedule without its own executor's state.
                 phase = JoinPhase.REQUESTED if own is not None else JoinPhase.OFFERED
                 self._members[member.name] = JoinMember(member, phase, _NEVER, own)
             else:
@@ -116,16 +124,18 @@ class Join:
                 self._appear(member.name, peers.get(member.name, "up"), now)
         self._set_timer()
 
-    def tell_all(self, name: str = "") -> None:
-        """A member (without a name: every one) has to tell all of its state when it is offered to again."""
+    def require_full_state(self, name: str = "") -> None:
+        """Require a full state report in the next join of the named member, or of all members by default."""
         if name:
             self._known.pop(name, None)
         else:
             self._known.clear()
 
     def peer(self, name: str, state: PeerState, now: Milliseconds) -> None:
-        """A member's controller came, went away for a moment, or is gone for longer."""
-        self.tell_all(name)
+        """Update a member's join phase after its controller has started, is restarting, or will no longer be
+        restarted.
+        """
+        self.require_full_state(name)
         self._appear(name, state, now)
 
     def _appear(self, name: str, state: PeerState, now: Milliseconds) -> None:
@@ -147,22 +157,25 @@ class Join:
         self._set_timer()
 
     def offer(self, name: str, now: Milliseconds) -> None:
-        """Offer (again) to a member whose controller showed itself."""
+        """Send a join offer to a member and start its timeout."""
         entry = self._members.get(name)
         if entry is None or name == self._me:
             return
         entry.phase = JoinPhase.OFFERED
         entry.since = now
         entry.deadline = Milliseconds(now + self._join_bound_ms)
-        self._say_offer(entry)
+        self._send_offer(entry)
         self._set_timer()
 
-    def _say_offer(self, entry: JoinMember) -> None:
+    def _send_offer(self, entry: JoinMember) -> None:
         previous = self._previous if self._known.get(entry.member.name) == entry.member else NO_TERM
-        self._outbox.say(entry.member.name, Offer(self.term, self._incarnation, previous, tells_first=True))
+        self._outbox.send(entry.member.name, Offer(self.term, self._incarnation, previous, tells_first=True))
 
     def requested(self, name: str, request: JoinRequest, now: Milliseconds) -> bool:
-        """A member told its state; False if it is not one that can join."""
+        """Store a member's join request.
+
+        Return False if the member is unknown or the request belongs to a different DC election.
+        """
         entry = self._members.get(name)
         if entry is None or request.term != self.term:
             return False
@@ -171,11 +184,11 @@ class Join:
         entry.phase = JoinPhase.REQUESTED
         entry.request = request
         entry.recorded = False
-        self.tell_all(name)
+        self.require_full_state(name)
         return True
 
     def acked(self, now: Milliseconds) -> list[str]:
-        """The members that are acknowledged now: all that requested, this node included (which needs no message)."""
+        """Acknowledge all received join requests and return the members' names. The local node is confirmed at once."""
         names = []
         for name, entry in self._members.items():
             if entry.phase is JoinPhase.REQUESTED:
@@ -186,18 +199,19 @@ class Join:
         return names
 
     def confirmed(self, name: str, now: Milliseconds) -> bool:
-        """A member confirmed; False if that was not expected."""
+        """Complete a member's join. Return False if no confirmation was expected from it."""
         entry = self._members.get(name)
         if entry is None or entry.phase is not JoinPhase.ACKED:
             return False
         entry.phase, self._answered_at = JoinPhase.CONFIRMED, now
         return True
 
-    def told_later(self, name: str, results: tuple[Finished, ...]) -> bool:
-        """A joined member's results came before the state that it told was written: they become a part of it.
+    def add_late_results(self, name: str, results: tuple[Finished, ...]) -> bool:
+        """Merge operation results that arrive during a member's join into its stored join request, and return whether
+        they were merged.
 
-        Written at once they would be lost, because that state, which is older, is written over them. False if the
-        state is written already.
+        Writing the results directly to the CIB would lose them, because the older state in the join request is written
+        later. If the join request has already been written, nothing is merged.
         """
         entry = self._members.get(name)
         if entry is None or entry.request is None or entry.recorded or entry.phase is not JoinPhase.CONFIRMED:
@@ -208,86 +222,94 @@ class Join:
         return True
 
     def no_longer_in_flight(self, name: str, key: str) -> None:
-        """A member said how an order ended; where its state is not written yet, it is to be waited for no more."""
+        """Remove a finished operation from those that a member's join request lists as running.
+
+        Do nothing if the request's contents have already been written to the CIB.
+        """
         entry = self._members.get(name)
         if entry is not None and entry.request is not None and not entry.recorded:
             left = tuple(each for each in entry.request.in_flight if each.transition_key != key)
             entry.request = replace(entry.request, in_flight=left)
 
     def expired(self, now: Milliseconds) -> None:
-        """JOIN_TIMER fired: whoever did not come in time is gone, as far as that is safe."""
+        """Mark each member whose join has timed out as GONE, so that the DC continues without it.
+
+        The timeout is extended while replies from other members are still arriving, or while no majority has accepted
+        this DC. If fencing is disabled, it is also extended, up to UNFENCED_BOUND_MS.
+        """
         accepted, quiet_at = self._accepted_by_most, Milliseconds(self._answered_at + self._join_bound_ms // 2)
         for name, entry in self._members.items():
             if entry.phase not in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) or entry.deadline > now:
                 continue
             if entry.phase is not JoinPhase.ABSENT and now < quiet_at <= entry.since + UNFENCED_BOUND_MS:
-                entry.deadline = quiet_at  # answers still come: its own may be behind them
+                entry.deadline = quiet_at  # Replies are still arriving, and this member's may be queued.
                 continue
             if entry.phase is JoinPhase.OFFERED and not accepted:
                 entry.deadline = Milliseconds(now + self._join_bound_ms)
-                self._miss(name, entry)
-                self._say_offer(entry)
+                self._log_unresponsive(name, entry)
+                self._send_offer(entry)
                 continue
             if not self.fencing and now < entry.since + UNFENCED_BOUND_MS:
                 entry.deadline = Milliseconds(min(now + self._join_bound_ms, entry.since + UNFENCED_BOUND_MS))
                 continue
-            text = f"the controller of {name} did not come in time ({entry.phase.value}): going on without it"
+            text = f"the controller on {name} did not join in time (phase: {entry.phase.value}); continuing without it"
             self._outbox.note("warning", "join.gone", text, node=name, phase=entry.phase.value)
             entry.phase = JoinPhase.GONE
         self._set_timer()
 
     @property
     def _accepted_by_most(self) -> bool:
-        """Whether more than half of the controllers that are said to run have accepted this DC, itself included."""
+        """Whether a majority of the running controllers, including the local one, has accepted this DC."""
         running = [entry for entry in self._members.values() if entry.phase not in (JoinPhase.ABSENT, JoinPhase.GONE)]
         return 2 * sum(entry.phase is not JoinPhase.OFFERED for entry in running) > len(running)
 
-    def _miss(self, name: str, entry: JoinMember) -> None:
+    def _log_unresponsive(self, name: str, entry: JoinMember) -> None:
         if entry.missed:
             return
         entry.missed = True
         text = (
-            f"{name} is heard, but its controller does not answer: nothing is decided until it does. Does a firewall "
-            "let TCP pass between the nodes, on the port of udpport?"
+            f"{name} sends heartbeats, but its controller does not answer, so no resources can be "
+            "managed. Check that the firewall allows TCP between the nodes on the port set by 'udpport' "
+            "in ha.cf."
         )
         self._outbox.note("error", "join.unheard", text, node=name)
 
     def exclude(self, name: str) -> None:
-        """Count a member as gone at once (it was fenced, or its CIB could not be fetched)."""
+        """Stop waiting for a fenced member to join, by marking it as GONE."""
         entry = self._members.get(name)
         if entry is not None and name != self._me:
             entry.phase = JoinPhase.GONE
 
     @property
     def members(self) -> tuple[JoinMember, ...]:
-        """All members of the view, sorted by name."""
+        """The join states of all current cluster members, sorted by name."""
         return tuple(self._members.values())
 
-    def all_know(self, ability: str) -> bool:
-        """Whether every member of the view has said that it can do this."""
+    def all_support(self, ability: str) -> bool:
+        """Return whether every member has reported that it supports a capability."""
         return all(entry.request is not None and ability in entry.request.knows for entry in self._members.values())
 
     def some_lack(self, ability: str) -> bool:
-        """Whether a member has said what it can do, and this is not among it."""
+        """Return whether any member is known to lack a capability."""
         return any(self.lacks(name, ability) for name in self._members)
 
     def lacks(self, name: str, ability: str) -> bool:
-        """Whether this one has."""
+        """Return whether the named member is known to lack a capability."""
         entry = self._members.get(name)
         return entry is not None and entry.request is not None and ability not in entry.request.knows
 
     def find(self, name: str) -> JoinMember | None:
-        """The entry of a member."""
+        """Return a node's join state, or None if the node is not a current cluster member."""
         return self._members.get(name)
 
     def joined(self, name: str) -> bool:
-        """Whether the member takes orders."""
+        """Return whether the member has completed its join and accepts action requests."""
         entry = self._members.get(name)
         return entry is not None and entry.phase is JoinPhase.CONFIRMED
 
     @property
     def requests_in(self) -> bool:
-        """Whether nobody's state is waited for."""
+        """Whether all expected join requests have arrived."""
         return not any(entry.phase in _AWAITED_FIRST for entry in self._members.values())
 
     @property
@@ -296,7 +318,7 @@ class Join:
         return all(entry.phase in (JoinPhase.CONFIRMED, JoinPhase.GONE) for entry in self._members.values())
 
     def waiting(self) -> tuple[str, ...]:
-        """The members that are waited for."""
+        """Return the members that the join is waiting for."""
         return tuple(
             name
             for name, entry in self._members.items()

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from crmd.drill_mark import DrillMark
-from crmd.incidents.facts import Fenced, FencingBegan, NodeLost
 from crmd.incidents.grouping import OpenIncidents
+from crmd.incidents.input_events import Fenced, FencingBegan, NodeLost
 from crmd.incidents.records import Incident
-from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence
+from crmd.running_drill_record import DrillMark
+from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence
 
 
 class NodeLosses:
-    """Tracks which nodes are absent or being fenced, and what a drill has requested."""
+    """Assigns node losses and fencing operations to incidents.
+
+    It tracks which nodes are absent, are being fenced, or are taken down on purpose by a live failure drill.
+    """
 
     def __init__(self, node: str, incidents: OpenIncidents) -> None:
         self._node = node
@@ -29,19 +32,25 @@ class NodeLosses:
         """The node that a drill resets, until it is back. A second loss is not planned."""
 
     def drill_changed(self, mark: DrillMark | None) -> None:
-        """Note the start of a drill, or with None its end."""
+        """Record that a live failure drill has started or ended.
+
+        `mark` describes the running drill, and is None if the drill has ended.
+        """
         self._to_be_reset = mark.node if mark is not None and mark.kind == "reset" else ""
         if mark is not None:
             self._drills[mark.node] = Occurrence(Code.DRILL, mark.node, task=mark.kind, user=mark.user)
 
     def with_drill(self, cause: Cause) -> Cause:
-        """Name the drill as the cause, if the drill made the change."""
+        """Return the cause to record for an incident.
+
+        If a live failure drill made the change that `cause` describes, the result names the drill.
+        """
         drill = self._drills.get(cause.event.node)
         if not cause.by_drill or drill is None or (cause.event.code == Code.SHUTDOWN and drill.task != "stop"):
             return cause
         return replace(cause, event=drill)
 
-    def came(self, node: str) -> None:
+    def joined(self, node: str) -> None:
         """Note that a node has joined."""
         if node == self._to_be_reset and node in self.absent:
             self._to_be_reset = ""
@@ -54,7 +63,10 @@ class NodeLosses:
         self._fencing.setdefault(fact.node, fact)
 
     def lost(self, fact: NodeLost) -> Incident | None:
-        """Return the incident of a node's loss, or None if the loss only confirms a recorded fencing."""
+        """Add a node's loss to an incident, and return that incident.
+
+        Return None if the loss is only the result of a fencing that is already recorded.
+        """
         node = fact.node
         if node in self.loss_expected:
             self.loss_expected.discard(node)

@@ -10,22 +10,26 @@ from collections.abc import Sequence
 
 from cib.document import Document
 from cib.patches.patch import Patch
-from cib.typed.status_view import node_states
+from cib.typed_views.status_view import node_states
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
-from crmd.incidents.chronicle import Chronicle
-from crmd.incidents.facts import Fact, FactCollector, PeersRan, of_result
+from crmd.incidents.input_events import Fact, FactCollector, PeersRan, fact_from_result
+from crmd.incidents.outage_detection import IncidentBuilder
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_MS = 250
-"""The delay between a change and the next `Look`. It lets the decision about the change go first."""
+"""The delay between a change and the next `Look`, which lets the resulting scheduler run go first."""
 SMALL = 100
 """In a cluster with more services than this, causes are traced only while it is idle."""
 
 
 class IncidentRecorder:
-    """Collects facts until the next `Look` is answered, and passes them to the chronicle."""
+    """Buffers cluster events for incident detection.
+
+    When the scheduler process reports the state of each service, the events and states are used to update the
+    incidents.
+    """
 
     def __init__(self, node: str, deadtime_ms: int) -> None:
         self._node = node
@@ -40,8 +44,11 @@ class IncidentRecorder:
         self.seen: Seen | None = None
         """The last answer to a `Look`."""
 
-    def saw(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
-        """Take an event and its effects; returns whether a `Look` is due. `now` is `at` on the controller's clock."""
+    def observe(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
+        """Record a controller event and its effects, and return whether the service states should now be queried.
+
+        `at` and `now` are the same moment on the wall clock and the monotonic clock.
+        """
         before, self._document = len(self._facts), document
         self._facts += self._collector.facts(event, effects, document, at, now)
         is_due = len(self._facts) > before
@@ -56,8 +63,11 @@ class IncidentRecorder:
             self._changed_at = self._changed_at or at
         return is_due
 
-    def look(self, at: int) -> Look | None:
-        """Return the request to send, or None without a DC, when the CIB may be outdated."""
+    def state_query(self, at: int) -> Look | None:
+        """Return a request that asks the scheduler process for the state of each service.
+
+        Return None if there is no DC, because the local CIB may then be outdated.
+        """
         self._has_open = True
         if self.state is None or not self.state.dc or self._document is None:
             return None
@@ -67,23 +77,29 @@ class IncidentRecorder:
         self._asked, self._changed_at = (self.state, at, self._changed_at or at, len(self._facts)), 0
         return Look(at // 1000)
 
-    def looked(self, chronicle: Chronicle, seen: Seen | None) -> list[Incident] | None:
-        """Take the answer to `look`. Returns the incidents that have ended, or None if the answer is unusable."""
+    def apply_states(self, chronicle: IncidentBuilder, seen: Seen | None) -> list[Incident] | None:
+        """Update the incidents from the service states that the scheduler process returned.
+
+        Return the incidents that ended, or None if its reply is unusable.
+        """
         assert self._asked is not None
         state, at, changed_at, count = self._asked
         if seen is None or seen.trouble:
             self._changed_at = changed_at
             return None
         self.seen = seen
-        facts, self._facts = [*self._facts[:count], *map(of_result, seen.results)], self._facts[count:]
-        ended = chronicle.take(
+        facts, self._facts = [*self._facts[:count], *map(fact_from_result, seen.results)], self._facts[count:]
+        ended = chronicle.update(
             facts, seen.services, at, changed_at=changed_at, is_idle=state.idle, quorate=state.quorate
         )
         self._has_open = any(not each.is_resting for each in chronicle.open)
         return ended
 
-    def trace(self, chronicle: Chronicle) -> Trace | None:
-        """Return the next request for causes. Returns None if none is wanted, or if tracing could delay a failover."""
+    def trace(self, chronicle: IncidentBuilder) -> Trace | None:
+        """Return a request for the scheduler process to find the causes of service interruptions.
+
+        Return None if all causes are known, or if the search could delay a failover.
+        """
         if self.state is None or self.seen is None or not chronicle.untraced:
             return None
         may_delay = chronicle.is_recovering or bool(self._facts) or len(self.seen.services) > SMALL
@@ -91,6 +107,9 @@ class IncidentRecorder:
 
 
 def _matters(patch: Patch) -> bool:
-    """Return False if only transient attributes changed. Any consequence of that has its own patches."""
+    """Return whether a CIB patch can affect incidents.
+
+    A patch that changes only transient attributes cannot, because any consequences arrive in later patches.
+    """
     paths = [change.path for change in patch.changes if change.path != "/cib"]
     return not paths or not all("/transient_attributes" in path for path in paths)

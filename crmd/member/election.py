@@ -1,15 +1,16 @@
-"""Who is DC of a view: each member whose controller runs votes once in a round, and a collector counts.
+"""Elects the DC of a view. Each running controller votes once per round, and a collector counts the votes.
 
-The rules (docs/design/election.md has the argument):
+See docs/design/election.md for the safety argument.
 
-- The acting DC stays where there is one; otherwise the controller that has run longest wins, then the lowest name.
-  While remote nodes are in use, all who know of it go ahead of the others.
-- The collector is the first member whose controller runs. It calls for the votes and tells the voters who won. When it
-  is silent for a bound the next one is tried; after two, and in a small view at once, all vote to all and each counts.
-- Silent members are waited for up to a bound, and longer while the votes are those of a minority.
-- So two members may name different winners. That is why a winner only offers, and why each member accepts one DC for
-  each round (`crmd.member.accepted_dc`).
-- A vote of a later round takes whoever sees it into that round.
+- The acting DC wins if there is one, then the controller with the longest uptime, then the lowest name. While remote
+  nodes are in use, members that are aware of them outrank all others.
+- The collector is the first member with a running controller. It requests the votes and announces the winner. If it
+  does not respond, the next member is tried. After two collectors, or at once in a small cluster, every member
+  broadcasts its vote and counts for itself.
+- Missing votes are awaited until a timeout, which is longer while only a minority has voted.
+- Members can therefore disagree about the winner. This is safe because a winner only sends offers, and each member
+  accepts at most one DC per round (`crmd.member.dc_acceptance`).
+- A member that receives a vote for a later round enters that round.
 """
 
 from __future__ import annotations
@@ -20,54 +21,57 @@ from dataclasses import dataclass, field
 import msgspec
 from msgspec.structs import replace
 
-from crmd.outbox import Outbox, Say
+from crmd.outbox import Outbox, SendToMembers
 from crmd.peer_messages import Vote
-from crmd.timers import Timer, Whose
-from ipc.units import Milliseconds
+from crmd.timers import Timer, TimerOwner
+from ipc.time_units import Milliseconds
 
-VOTE_TIMER = Timer(Whose.ELECTION, "votes")
-"""Fires when the silent members have been waited for long enough."""
+VOTE_TIMER = Timer(TimerOwner.ELECTION, "votes")
+"""The timeout for missing votes or an unresponsive collector."""
 
 ALL = ""
-"""In place of a collector's name."""
+"""The collector name that means that votes are broadcast and each member counts for itself."""
 ALL_TO_ALL_MAX = 5
-"""Up to so many members need no collector: they send hardly more messages without, and wait for one less."""
+"""The largest view that votes without a collector, which costs few extra messages and saves one message delay."""
 COLLECTORS = 2
 MINUTE_MS = 60_000
 AHEAD = 1_000_000
-"""More members than any DC leads."""
+"""A ranking bonus that exceeds the number of members of any cluster."""
 
 
 class Candidacy(msgspec.Struct, frozen=True):
-    """What speaks for this node in an election."""
+    """The facts by which this node is ranked in an election."""
 
     is_dc: bool
     served: int
-    """Members that it leads, itself included; 0 if it is no DC."""
+    """The number of members that this DC leads, including itself, or 0 if it is not DC."""
 
 
 class RoundBegan(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this round begins; whoever was DC in an earlier one is not any more."""
+    """Notifies the controller that a new DC election round has begun. The previous DC loses its role."""
 
     round: int
     reason: str
 
 
 class WonElection(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node is to be DC."""
+    """Notifies the controller that this node has won the DC election."""
 
     round: int
 
 
 class LostElection(msgspec.Struct, frozen=True, tag=True):
-    """Effect: `winner` is to be DC."""
+    """Notifies the controller that another node has won the DC election."""
 
     round: int
     winner: str
 
 
 class VotedLate(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a member voted in a round that is over: its controller is new, it should be offered to join."""
+    """Notifies the controller that a member voted after the DC election had ended.
+
+    That member's controller may have just started, in which case it needs a join offer.
+    """
 
     node: str
     incarnation: int
@@ -77,31 +81,31 @@ ElectionEffect = RoundBegan | WonElection | LostElection | VotedLate
 
 
 def rank(name: str, vote: Vote) -> tuple[bool, int, int, str]:
-    """The order of candidates; the smallest wins."""
+    """Return a candidate's sort key. The smallest key wins."""
     return (not vote.is_dc, -vote.served, -vote.uptime_minutes, name)
 
 
 @dataclass(slots=True)
-class _Count:
-    """One round, as far as it has come here."""
+class _Round:
+    """This node's state for one election round."""
 
     began: Milliseconds
     grew_at: Milliseconds
-    """When the last vote came."""
+    """When the last new vote arrived."""
     votes: dict[str, Vote]
     collectors: list[str]
-    """Those that this node has not tried yet."""
+    """The collectors that this node has not tried yet."""
     collector: str = ALL
-    """Who counts for this node."""
+    """The member that currently counts votes for this node."""
     told: set[str] = field(default_factory=set)
-    """Who was sent this node's vote."""
+    """The members to which this node has sent its vote."""
     passed_over: set[str] = field(default_factory=set)
-    """Collectors that said nothing."""
+    """The collectors that did not respond."""
     overdue: tuple[str, ...] = ()
 
 
 class Election:
-    """The election of one node's controller. Within a view the round only grows."""
+    """One controller's part in DC elections. The round number never decreases until the membership changes."""
 
     def __init__(
         self, outbox: Outbox[ElectionEffect], me: str, incarnation: int, started: Milliseconds, vote_bound_ms: int
@@ -115,54 +119,63 @@ class Election:
         self._members: tuple[str, ...] = ()
         self._up: dict[str, bool] = {}
         self._round = 0
-        self._count: _Count | None = None
-        """Of the newest round, until it has a winner here."""
+        self._count: _Round | None = None
+        """The state of the current round, or None once its winner is known."""
         self.standing = Candidacy(is_dc=False, served=0)
-        """Kept up to date by the aggregate; read when a round begins."""
+        """This node's candidacy, which the controller updates and each new round reads."""
         self.goes_ahead: Callable[[], bool] = lambda: False
-        """Whether no released member may win. Those count too, so the vote says it in their terms."""
+        """Returns whether this node must outrank older releases.
+
+        The vote encodes that in fields that they understand.
+        """
         self.comes_late = False
-        """The next view is older than this controller: all have to hear of it, for its election may be over."""
+        """Whether this controller started within an existing view.
+
+        It broadcasts its vote, as the election may be over.
+        """
 
     @property
     def round(self) -> int:
-        """The newest round of this view that this node takes part in; 0 in no view."""
+        """The current election round, or 0 if this node is not a cluster member."""
         return self._round
 
     @property
     def over(self) -> bool:
-        """Whether the newest round has a winner here."""
+        """Whether this node knows the winner of the current round."""
         return self._count is None
 
     @property
     def waits_for(self) -> tuple[str, ...]:
-        """Whose votes are overdue, as far as this node knows."""
+        """The members whose votes are known to be overdue."""
         return self._count.overdue if self._count is not None else ()
 
     def view(self, number: int, members: tuple[str, ...], up: dict[str, bool], now: Milliseconds) -> None:
-        """A view was installed: its first round begins. `up` says for each member whether its controller is there."""
+        """Start election round 1 for a new membership. `up` indicates which members have a running controller."""
         self._view, self._members, self._up = number, members, dict(up)
         self._decide(self._begin(1, "view", now))
 
     def leave(self) -> None:
-        """There is no view any more."""
+        """Abandon the election because this node has dropped out of the membership."""
         self._view, self._round, self._members = 0, 0, ()
         self._end()
 
     def next_round(self, reason: str, now: Milliseconds, beyond: int = 0) -> None:
-        """Begin a new round, later than `beyond` too: the DC died or is silent, or two claim to be it."""
+        """Start a new round, numbered higher than both the current round and `beyond`."""
         if self._view:
             self._decide(self._begin(max(self._round, beyond) + 1, reason, now))
 
     def accept(self, round_: int, now: Milliseconds) -> None:
-        """A DC of this round was accepted, so no winner is looked for any more; a later round is entered silently."""
+        """End the election because the winner of round `round_` has sent a join offer.
+
+        If that round is later than this node's, advance to it without voting.
+        """
         if round_ > self._round:
             self._round = round_
-            self._outbox.put(RoundBegan(round_, "offer of a later round"))
+            self._outbox.put(RoundBegan(round_, "a DC that won a later election round invited this node to join"))
         self._end()
 
     def peer(self, node: str, up: bool, now: Milliseconds) -> None:
-        """A member's controller went away or came back."""
+        """Update the election after a member's controller stopped or started."""
         self._up[node] = up
         if (count := self._count) is None:
             return
@@ -170,27 +183,30 @@ class Election:
             count.votes.pop(node, None)
             count.told.discard(node)
             if node == count.collector:
-                self._pass_on(count, now)
+                self._try_next_collector(count, now)
         self._decide(count)
 
     def received(self, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """A member voted, calls for votes, or says who won."""
+        """Handle a DC election message from another member.
+
+        The message is a vote, a request for this node's vote, or the announcement of the winner.
+        """
         if vote.view != self._view or sender not in self._members:
             return
         self._up[sender] = True
         count = self._count
         if vote.round > self._round:
-            count = self._begin(vote.round, f"vote of {sender}", now)
+            count = self._begin(vote.round, f"received a vote from {sender}", now)
         elif count is None:
             if not vote.winner:
-                self._outbox.put(VotedLate(sender, vote.incarnation))  # it is offered to join by whoever is DC
+                self._outbox.put(VotedLate(sender, vote.incarnation))  # The DC sends it a join offer.
             return
         elif vote.round < self._round:
-            # It is behind (its controller is new): our vote takes it into this round.
-            self._outbox.say(sender, self._vote(count))
+            # The sender's controller is new and behind. This vote moves it into the current round.
+            self._outbox.send(sender, self._vote(count))
             return
         if vote.winner:
-            self._name(vote.winner)
+            self._declare_winner(vote.winner)
             return
         if sender not in count.votes:
             count.grew_at = now
@@ -199,69 +215,80 @@ class Election:
         self._decide(count)
 
     def expired(self, now: Milliseconds) -> None:
-        """VOTE_TIMER fired: give up on a silent collector, or go on with the votes that came if they are enough."""
+        """Handle an election timeout: ask another member to count the votes, keep waiting, or decide with the votes so
+        far.
+        """
         if (count := self._count) is None:
             return
         if count.collector not in (ALL, self._me):
-            self._pass_on(count, now)
+            self._try_next_collector(count, now)
             self._decide(count)
             return
         silent = self._missing(count)
         if not self._may_do_without(count, silent, now):
             self._wait_on(count, silent, now)
             return
-        text = f"no vote of {', '.join(silent)} within {now - count.began} ms: electing without"
+        text = (
+            f"no vote received from {', '.join(silent)} within {now - count.began} ms; electing the DC with "
+            "the other votes"
+        )
         self._outbox.note("warning", "election.silent", text, view=self._view, round=self._round)
         self._elect(count)
 
-    # where this node's vote goes
+    # Sending votes
 
-    def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Count:
+    def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Round:
         # Read before RoundBegan makes the controller resign.
         standing, minutes = self.standing, (now - self._started) // MINUTE_MS
         if self.goes_ahead():
             standing = Candidacy(is_dc=True, served=AHEAD + standing.served)
         vote = Vote(self._view, round_, self._incarnation, standing.is_dc, standing.served, minutes)
         collected = len(self._members) > ALL_TO_ALL_MAX and not self.comes_late
-        count = _Count(now, now, {self._me: vote}, self._running()[:COLLECTORS] if collected else [])
+        count = _Round(now, now, {self._me: vote}, self._running()[:COLLECTORS] if collected else [])
         self._round, self._count, self.comes_late = round_, count, False
         self._outbox.put(RoundBegan(round_, reason))
-        self._pass_on(count, now)
+        self._try_next_collector(count, now)
         return count
 
-    def _pass_on(self, count: _Count, now: Milliseconds) -> None:
-        """Vote to the next collector; after the last one, to all."""
+    def _try_next_collector(self, count: _Round, now: Milliseconds) -> None:
+        """Send this node's DC election vote to another member for counting, because the previous one did not answer.
+
+        If there is no other member to try, broadcast the vote.
+        """
         if count.collector and count.collector not in count.votes:
             count.passed_over.add(count.collector)
             count.overdue = (count.collector,)
         count.collectors = [name for name in count.collectors if self._runs(name)]
         self._vote_to(count, count.collectors.pop(0) if count.collectors else ALL, now)
 
-    def _vote_to(self, count: _Count, collector: str, now: Milliseconds) -> None:
+    def _vote_to(self, count: _Round, collector: str, now: Milliseconds) -> None:
         count.collector = collector
         to_all = collector in (ALL, self._me)
         count.told.update(self._members if to_all else (collector,))
-        self._outbox.say(ALL if to_all else collector, self._vote(count))
-        # A collector has to be heard again before the others give up on it.
+        self._outbox.send(ALL if to_all else collector, self._vote(count))
+        # A collector must repeat its request before the other members time out.
         self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms // (2 if collector == self._me else 1))
 
-    def _vote(self, count: _Count) -> Vote:
+    def _vote(self, count: _Round) -> Vote:
         awaited = count.overdue if count.collector == self._me else ()
         return replace(count.votes[self._me], collector=count.collector, awaited=awaited)
 
-    def _answer(self, count: _Count, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """Whoever counts gets this node's vote, whether or not this node would have chosen it for that."""
+    def _answer(self, count: _Round, sender: str, vote: Vote, now: Milliseconds) -> None:
+        """Send this node's DC election vote to a member that is counting the votes and has asked for it.
+
+        The vote is sent even if this node expected a different member to do the counting.
+        """
         follows = count.collector not in (ALL, self._me)
         if follows and vote.collector == self._me:
             self._vote_to(count, self._me, now)
         elif follows and vote.collector == ALL and sender == count.collector:
-            self._vote_to(count, ALL, now)  # it counts for itself alone, as a released member does
+            self._vote_to(count, ALL, now)  # The sender counts only for itself, as older releases do.
         elif follows and vote.collector == sender:
             count.overdue = vote.awaited
             self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms)
         if vote.collector in (ALL, sender) and sender not in count.told:
             count.told.add(sender)
-            self._outbox.say(sender, self._vote(count))
+            self._outbox.send(sender, self._vote(count))
 
     # counting
 
@@ -271,37 +298,44 @@ class Election:
     def _running(self) -> list[str]:
         return [name for name in self._members if self._runs(name)]
 
-    def _missing(self, count: _Count) -> list[str]:
+    def _missing(self, count: _Round) -> list[str]:
         return [name for name in self._running() if name not in count.votes]
 
-    def _decide(self, count: _Count) -> None:
-        """Elect if all votes are in, but for those of collectors that were waited for in vain."""
+    def _decide(self, count: _Round) -> None:
+        """Elect the DC if all expected votes have arrived.
+
+        No vote is expected from a member that was asked to count the votes earlier and did not respond.
+        """
         if count.passed_over.issuperset(self._missing(count)):
             self._elect(count)
 
-    def _may_do_without(self, count: _Count, silent: list[str], now: Milliseconds) -> bool:
-        """The bound counts silence, not the time that many votes take. A minority would be one DC among many."""
+    def _may_do_without(self, count: _Round, silent: list[str], now: Milliseconds) -> bool:
+        """Return whether the DC election may end although the members in `silent` have not voted.
+
+        It may end once at least half of the members have voted and no new vote has arrived for a while. Otherwise it
+        ends only after a longer timeout, because several minorities could each elect their own DC.
+        """
         if now >= count.began + self._vote_bound_ms + len(self._members) * self._vote_bound_ms // 4:
             return True
         is_quiet = now >= max(count.began + self._vote_bound_ms, count.grew_at + self._vote_bound_ms // 2)
         return is_quiet and len(count.votes) >= len(silent)
 
-    def _wait_on(self, count: _Count, silent: list[str], now: Milliseconds) -> None:
+    def _wait_on(self, count: _Round, silent: list[str], now: Milliseconds) -> None:
         if now >= count.began + self._vote_bound_ms:
             count.overdue = tuple(silent)
         if count.collector == self._me:
-            self._outbox.say(ALL, self._vote(count))
+            self._outbox.send(ALL, self._vote(count))
         self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms // 2)
 
-    def _elect(self, count: _Count) -> None:
+    def _elect(self, count: _Round) -> None:
         winner = min(count.votes, key=lambda name: rank(name, count.votes[name]))
-        # Who votes to all counts for itself, and may be of a release that knows no results.
+        # Members that broadcast count for themselves, and may run a release that does not understand results.
         followers = tuple(name for name, vote in count.votes.items() if name != self._me and vote.collector != ALL)
         if count.collector == self._me and followers:
-            self._outbox.put(Say(followers, replace(self._vote(count), winner=winner, awaited=())))
-        self._name(winner)
+            self._outbox.put(SendToMembers(followers, replace(self._vote(count), winner=winner, awaited=())))
+        self._declare_winner(winner)
 
-    def _name(self, winner: str) -> None:
+    def _declare_winner(self, winner: str) -> None:
         self._end()
         self._outbox.put(WonElection(self._round) if winner == self._me else LostElection(self._round, winner))
 

@@ -1,7 +1,7 @@
-"""This node's executor: what was ordered here, what is active, what has to be recorded.
+"""The controller's interface to the local executor, tracking requests, active resources and unrecorded results.
 
-A result (`lrmd.messages.Finished`) goes from here to the CIB's history as the one value that it is: see
-`crmd.member.recorder` for its way to the DC, `crmd.dc.results` for what it means there.
+`crmd.member.recorder` sends each result (`lrmd.messages.Finished`) unchanged to the DC, where `crmd.dc.results`
+processes it.
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ from __future__ import annotations
 import msgspec
 
 from crmd.events import ToExecutor
-from crmd.member.open_orders import Ending, OpenOrders
+from crmd.member.executor_requests import Ending, ExecutorRequests
+from crmd.member.local_resource_stop import ActiveResources, EverythingStopped, LocalStop
 from crmd.member.recorder import Recorder
-from crmd.member.shutdown import ActiveResources, EverythingStopped, LocalStop
 from crmd.outbox import Outbox
 from crmd.peer_messages import CancelOrder, ForgetOrder, Order
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import (
     Accepted,
     Agents,
@@ -29,13 +29,16 @@ from lrmd.messages import (
 
 
 class TableHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: lrmd said all it knows."""
+    """Signals that lrmd has reported the state of all its resources."""
 
     table: ResourceTable
 
 
 class RanHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: an agent outside any history was run."""
+    """Notifies the controller that a one-off agent call has finished.
+
+    Such calls are not recorded in the operation history.
+    """
 
     answer: Ran
 
@@ -44,49 +47,56 @@ NodeEffect = TableHere | RanHere | EverythingStopped
 
 
 class LocalExecutor:
-    """Owns what is in flight, unrecorded and active on this node."""
+    """The controller's interface to the local lrmd.
+
+    It tracks the running operations, the active resources, and the results that the DC has not yet written to the CIB.
+    """
 
     def __init__(self, outbox: Outbox[NodeEffect], node: str, resend_ms: int) -> None:
         self._outbox = outbox
         self._node = node
-        self.open_orders = OpenOrders(outbox)
+        self.open_orders = ExecutorRequests(outbox)
         self.recorder = Recorder(outbox, resend_ms)
         self.active = ActiveResources()
         self.local_stop = LocalStop(outbox, node, self.active, self.open_orders)
         self._for_good: set[str] = set()
-        """Resources that lrmd was told to forget for good."""
+        """The resources that lrmd was asked to stop tracking even if they are active."""
         self.generation = 0
-        """This node's life in its newest view."""
+        """This node's generation in its latest view."""
         self.connected = False
-        """Whether lrmd is there."""
+        """Whether lrmd is connected."""
         self.replaced = False
-        """Whether lrmd died since this controller started: a new one may know less than the CIB says."""
+        """Whether lrmd has died and its successor's state, which may be incomplete, must still be reported."""
 
     # the executor
 
     def executor_connected(self) -> None:
-        """lrmd is there (again)."""
+        """Ask lrmd for the state of all its resources, after the connection to lrmd has been established."""
         self.connected = True
         self.greet()
 
     def greet(self) -> None:
-        """Ask lrmd, if it is there, for all it knows."""
+        """Ask lrmd for the state of all its resources. Do nothing if lrmd is not connected."""
         if self.connected:
             self.open_orders.greeted()
             self._outbox.put(ToExecutor(Hello(self._node, self.generation)))
 
     def executor_gone(self, *, leaving: bool) -> None:
-        """lrmd died; a new one tells what became of what was in flight. `leaving`: it ended because the node stops."""
+        """Handle the exit of lrmd.
+
+        `leaving` means that this node is shutting down, so the exit is expected. Once lrmd has restarted, it reports
+        the operations that were in progress.
+        """
         self.connected = False
         self.replaced = True
         self.open_orders.executor_gone()
         if leaving:
-            self._outbox.note("info", "executor.ended", "the local executor ended, as this node stops")
+            self._outbox.note("info", "executor.ended", "the local executor exited because this node is shutting down")
         else:
-            self._outbox.note("warning", "executor.gone", "the local executor died; waiting for the new one")
+            self._outbox.note("warning", "executor.gone", "the local executor died; waiting for it to restart")
 
     def from_executor(self, message: ExecutorToController, now: Milliseconds) -> None:
-        """lrmd says something."""
+        """Handle a message from lrmd."""
         match message:
             case Finished():
                 self._finished(message, now)
@@ -101,7 +111,7 @@ class LocalExecutor:
             case ResourceTable():
                 self.active.table(message)
                 self.open_orders.table(message)
-                self.local_stop.again()
+                self.local_stop.retry()
                 self._outbox.put(TableHere(message))
             case Ran():
                 self._outbox.put(RanHere(message))
@@ -116,14 +126,14 @@ class LocalExecutor:
         if ending is Ending.OWN:
             self.local_stop.finished(result)
 
-    # orders
+    # Action requests
 
-    def order(self, order: Order | CancelOrder | ForgetOrder) -> None:
-        """Do what the DC orders: run an operation, end a recurring one, or drop a resource's memory."""
+    def handle_request(self, order: Order | CancelOrder | ForgetOrder) -> None:
+        """Pass the DC's request to lrmd: run an operation, cancel a recurring one, or erase a resource's history."""
         match order:
             case Order():
-                self.active.ordered(order.operation)
-                self.open_orders.order(order)
+                self.active.requested(order.operation)
+                self.open_orders.execute(order)
             case CancelOrder():
                 self.open_orders.cancel(order)
             case ForgetOrder():

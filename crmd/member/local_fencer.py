@@ -1,24 +1,24 @@
-"""The fencer within the controller: its agents are run by lrmd, its messages carried by the members."""
+"""Connects the fencer to the controller, which runs its agents through lrmd and carries its messages."""
 
 from __future__ import annotations
 
 import msgspec
 
-from cib.access.lists import Subject, may_change_status
+from cib.access.acls import Subject, may_change_status
 from cib.configuration import voters
 from crmd.events import FencingRecorded, ToExecutor, ToHeartbeat
-from crmd.member.open_orders import OpenOrders
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.messages import Failed, FenceHistory, FenceRecords
 from crmd.messages import FenceRecord as ShownRecord
-from crmd.outbox import Outbox, Say
+from crmd.outbox import Outbox, SendToMembers
 from crmd.peer_messages import NO_TERM, FencingHere, OfFencer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.fencing_link import AgentRuns, devices_of
+from crmd.recorded.fencer_adapter import AgentRuns, devices_of
 from heartbeat.messages import Reset
 from ipc import exit_codes
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from lrmd.messages import KillOnce, Ran, RunOnce
 from stonith.device import FenceAction
 from stonith.events import (
@@ -33,78 +33,80 @@ from stonith.events import (
     HistoryCleaned,
     HistoryWanted,
     KillAgent,
-    OwnReset,
     OwnResetsKnown,
     PeerSaid,
     RecordChanged,
     ResetOrdered,
     RunAgent,
     SendFencer,
+    WatchdogPromise,
 )
-from stonith.fenced_past import FencedPast, Instant
 from stonith.fencer import Fencer
+from stonith.last_fencing_times import Instant, LastFencingTimes
 from stonith.messages import CLUSTER, FenceRecord, FencerMessage, ShareRecords
 
 
-class Asked(msgspec.Struct, frozen=True):
-    """Who asked: the DC's transition (its own number), or a tool at node `origin` (the tool's number)."""
+class FencingOrigin(msgspec.Struct, frozen=True):
+    """The origin of a fencing request: the DC's transition, or a client on node `origin`."""
 
     term: Term
     number: int
     origin: str = ""
     asker: str = ""
-    """Who used the tool; a node of release 0.1 does not say that."""
+    """A description of the client. Nodes of release 0.1 do not send it."""
     why: str = ""
-    """The DC's reason."""
+    """The DC's reason for the fencing."""
 
     @property
     def client(self) -> str:
-        """As the history names it."""
+        """The requester's name in the fencing history."""
         return (self.asker or f"tool on {self.origin}") if self.origin else CLUSTER
 
 
 class FencingOver(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the fencer's word about a request."""
+    """Notifies the controller that a fencing request has succeeded or failed."""
 
-    asked: Asked
+    asked: FencingOrigin
     done: FencingDone
 
 
 class LocalFencer:
-    """Owns the numbers of requests: the fencer answers each exactly once."""
+    """Drives the local fencer and matches each of its results to exactly one request."""
 
-    def __init__(self, outbox: Outbox[FencingOver], fencer: Fencer, cib: CibView, open_orders: OpenOrders) -> None:
+    def __init__(
+        self, outbox: Outbox[FencingOver], fencer: Fencer, cib: CibView, open_orders: ExecutorRequests
+    ) -> None:
         self._outbox = outbox
         self._fencer = fencer
         self._cib = cib
         self._open_orders = open_orders
         self._agents = AgentRuns()
-        self._past = FencedPast(fencer.node)
-        self.own_end = ""
-        """Who says that this node was fenced, which it was not."""
+        self._past = LastFencingTimes(fencer.node)
+        self.fenced_alive_reason = ""
+        """The report that this node was fenced although it is still running, or empty."""
         self._ended: dict[str, int] = {}
-        """The newest life of each node that this node's fencer knows to be over."""
-        self._asked: dict[int, Asked] = {}
+        """The latest generation of each node that the local fencer knows to be fenced."""
+        self._asked: dict[int, FencingOrigin] = {}
         self._last = 0
         self._devices: DevicesChanged | None = None
         self._names: dict[str, str] = {}
-        """Of the configured nodes, by what they are in small letters: people spell them as they like."""
-        self._own_resets: tuple[OwnReset, ...] = ()
+        """The configured node names by their lower-case form, for case-insensitive lookup."""
+        self._own_resets: tuple[WatchdogPromise, ...] = ()
         self._connected = False
         self._waiting: list[RunOnce] = []
-        """Agents to run as soon as lrmd is there: what is sent to nobody is never answered."""
+        """The agent calls that wait for lrmd to connect. If sent earlier, they would never be answered."""
 
     def records(self, target: str) -> tuple[FenceRecord, ...]:
-        """The history, newest first."""
+        """Return the fencing history, newest first."""
         return self._fencer.records(target)
 
     def history(self, request: FenceHistory, user: str, now: Milliseconds) -> FenceRecords | Failed:
-        """The answer to a tool that wants to see the history, or to have it cleaned up."""
+        """Answer a client's request to read or clean up the fencing history."""
         if request.cleanup:
             if not may_change_status(self._cib.document, Subject.of(user), request.target):
-                text = "the access lists do not let you clean up the history of fencing"
+                text = "permission denied: the ACLs do not allow you to clean up the fencing history"
                 return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
-            self._give(HistoryCleaned(request.target), now)
+            self._dispatch(HistoryCleaned(request.target), now)
         shown = tuple(ShownRecord.of(record) for record in self.records(request.target))
         return FenceRecords(request.id, shown, self._past.until(request.target, self._instant(now)))
 
@@ -112,7 +114,7 @@ class LocalFencer:
         return Instant(now, WallSeconds(self._cib.wall))
 
     def configure(self, now: Milliseconds) -> bool:
-        """The configuration may have other devices or levels; if it has, what failed is worth a new attempt at once."""
+        """Reload the fence devices and levels from the CIB, and return whether they changed."""
         document = self._cib.document
         self._names = {name.lower(): name for name in (*self._cib.remote_nodes(), *voters(document))}
         options = self._cib.options()
@@ -120,42 +122,57 @@ class LocalFencer:
         if devices == self._devices:
             return False
         self._devices = devices
-        self._give(devices, now)
+        self._dispatch(devices, now)
         return True
 
-    def members(self, names: tuple[str, ...], lives: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
-        """Another view; `lives`: in which life each node was last seen; `asks`: all may be asked for the history."""
-        self._past.members_changed({name: lives.get(name, 0) for name in names}, self._instant(now))
-        self._give(FencerMembers(names, tuple(lives.items()), asks), now)
+    def members(self, names: tuple[str, ...], incarnations: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
+        """Pass a new membership to the fencer.
+
+        `incarnations` holds each node's last known generation number, which changes when it restarts. If `asks` is
+        true, the fencer may request the fencing history from all members.
+        """
+        self._past.members_changed({name: incarnations.get(name, 0) for name in names}, self._instant(now))
+        self._dispatch(FencerMembers(names, tuple(incarnations.items()), asks), now)
 
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
-        """Ask these members, unless somebody was asked before."""
-        self._give(HistoryWanted(of), now)
+        """Request the fencing history from these members, unless it has already been requested."""
+        self._dispatch(HistoryWanted(of), now)
 
-    def own_resets(self, nodes: tuple[OwnReset, ...], now: Milliseconds) -> None:
-        """Who resets himself, and since when he is alone."""
+    def own_resets(self, nodes: tuple[WatchdogPromise, ...], now: Milliseconds) -> None:
+        """Record which nodes self-fence with a watchdog, and since when each has been isolated."""
         self._own_resets = nodes
-        self._tell_own_resets(now)
+        self._update_self_fencing(now)
 
-    def _tell_own_resets(self, now: Milliseconds) -> None:
-        """Not of nodes that stopped and left services running: their watchdogs are not armed any more, also where their
-        goodbye was not heard. The mark that names them was written before that."""
+    def _update_self_fencing(self, now: Milliseconds) -> None:
+        """Pass to the fencer the nodes that can be relied on to reset themselves with a watchdog.
+
+        A node that shut down and left its resources running is excluded, because its watchdog is disarmed. Such nodes
+        are identified from a record that they write to the CIB before they stop. This works even if their shutdown
+        message was lost.
+        """
         marked = [mark.node for mark in self._cib.left_running()] if self._own_resets else []
-        self._give(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
+        self._dispatch(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
 
     @property
     def resets(self) -> tuple[str, ...]:
-        """The nodes whose reset this node's fencer has not heard the end of."""
+        """The nodes for which the local fencer has an unfinished fencing operation."""
         return self._fencer.resets
 
-    def known(self, lives: dict[str, int]) -> FencingHere:
-        """What the DC must know: what the fencer is at, and which of the nodes' last lives are over."""
-        ended = ((name, life) for name, life in self._ended.items() if lives.get(name, life) == life)
+    def known(self, incarnations: dict[str, int]) -> FencingHere:
+        """Return the local fencer's status, to be sent to the DC.
+
+        It lists the nodes that are being fenced, and the nodes that were fenced and have not rejoined since.
+        """
+        ended = (
+            (name, incarnation)
+            for name, incarnation in self._ended.items()
+            if incarnations.get(name, incarnation) == incarnation
+        )
         return FencingHere(self.resets, tuple(ended))
 
     def request(
         self,
-        asked: Asked,
+        asked: FencingOrigin,
         target: str,
         action: FenceAction,
         timeout_ms: int,
@@ -163,56 +180,56 @@ class LocalFencer:
         now: Milliseconds,
         head_start_ms: int = 0,
     ) -> None:
-        """Have a node fenced."""
+        """Ask the fencer to fence or unfence a node."""
         self._last += 1
         self._asked[self._last] = asked
         target = self._names.get(target.lower(), target)
         if self._own_resets:
-            self._tell_own_resets(now)
+            self._update_self_fencing(now)
         event = FenceRequested(
             self._last, target, action, timeout_ms, asked.client, WallSeconds(self._cib.wall), delay_ms, head_start_ms,
             asked.why,
         )  # fmt: skip
-        self._give(event, now)
+        self._dispatch(event, now)
 
-    def confirm(self, asked: Asked, target: str, now: Milliseconds) -> None:
-        """A person says that a node is down."""
+    def confirm(self, asked: FencingOrigin, target: str, now: Milliseconds) -> None:
+        """Pass an administrator's confirmation that a node is down to the fencer."""
         self._last += 1
         self._asked[self._last] = asked
         target = self._names.get(target.lower(), target)
-        self._give(FenceConfirmed(self._last, target, asked.client, WallSeconds(self._cib.wall)), now)
+        self._dispatch(FenceConfirmed(self._last, target, asked.client, WallSeconds(self._cib.wall)), now)
 
     def peer(self, sender: str, message: FencerMessage, now: Milliseconds) -> None:
-        """Another member's fencer said something."""
-        self._give(PeerSaid(sender, message), now)
+        """Pass a message from another member's fencer to the local one."""
+        self._dispatch(PeerSaid(sender, message), now)
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
-        """lrmd ran an agent; False if it was not a fence agent of ours."""
+        """Handle the result of an agent call. Return False if the fencer did not request it."""
         event = self._agents.ran(answer, self._cib.wall)
         if event is None:
             return False
-        self._give(event, now)
+        self._dispatch(event, now)
         return True
 
     def executor_connected(self) -> None:
-        """lrmd is there: run what waits for it."""
+        """Send the agent calls that were waiting for lrmd to connect."""
         self._connected = True
         for message in self._waiting:
             self._outbox.put(ToExecutor(message))
         self._waiting.clear()
 
     def executor_lost(self, now: Milliseconds) -> None:
-        """lrmd died."""
+        """Notify the fencer that its running agents were lost with lrmd."""
         self._connected = False
         self._waiting.clear()
         self._agents.lost()
-        self._give(ExecutorLost(), now)
+        self._dispatch(ExecutorLost(), now)
 
     def fired(self, name: str, now: Milliseconds) -> None:
-        """A timer that is not the controller's fired."""
-        self._give(TimerFired(name), now)
+        """Pass an expired timer to the fencer."""
+        self._dispatch(TimerFired(name), now)
 
-    def _give(self, event: FencerEvent, now: Milliseconds) -> None:
+    def _dispatch(self, event: FencerEvent, now: Milliseconds) -> None:
         over: list[FencingOver] = []
         for effect in self._fencer.handle(event, now):
             match effect:
@@ -224,17 +241,17 @@ class LocalFencer:
                     if old is not None:
                         self._kill(old)
                 case FencingDone():
-                    # Lives of remote machines are not numbered here: this would stand for all that follow.
+                    # Generations of remote nodes are not tracked here, so an entry would cover all future ones.
                     if effect.ok and effect.action != "on" and not self._cib.is_remote(effect.target):
                         self._ended[effect.target] = effect.life
-                    # Done for another member (0) it belongs to whoever is DC by now.
-                    asked = self._asked.pop(effect.id, None) if effect.id else Asked(NO_TERM, 0)
+                    # ID 0 is an operation performed for another member, whose result belongs to the current DC.
+                    asked = self._asked.pop(effect.id, None) if effect.id else FencingOrigin(NO_TERM, 0)
                     if asked is not None:
                         over.append(FencingOver(asked, effect))
                 case SendFencer(to, message):
-                    self._outbox.put(Say(to, OfFencer(message)))
+                    self._outbox.put(SendToMembers(to, OfFencer(message)))
                 case FencedAlive(reason):
-                    self.own_end = reason
+                    self.fenced_alive_reason = reason
                 case ResetOrdered(reason):
                     self._outbox.put(ToHeartbeat(Reset(reason)))
                 case SetTimer() | CancelTimer() | Note():
@@ -242,7 +259,7 @@ class LocalFencer:
                 case RecordChanged(record):
                     self._past.recorded(record, None if _is_history(event) else self._instant(now))
                     self._outbox.put(FencingRecorded(record))
-        # Members hear of it before anything that this node does about it.
+        # Notify the other members before this node acts on the result.
         for each in over:
             self._outbox.put(each)
 

@@ -1,4 +1,4 @@
-"""What the messaging layer says of the cluster: the view, its quorum, whose controllers run, who left and how."""
+"""The membership as reported by the cluster stack: the view, quorum, peer controllers and departed nodes."""
 
 from __future__ import annotations
 
@@ -12,77 +12,88 @@ from heartbeat.messages import (
     ViewInstalled,
     Welcome,
 )
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
 
 
 class KnownMembership:
-    """Facts that others read. Invariant: without a view there is no quorum."""
+    """The controller's current membership and quorum information. A node that is not a member never has quorum."""
 
     def __init__(self) -> None:
         self.settings = NO_CLUSTER
         self.view: View | None = None
         self.quorum: Quorum = NO_QUORUM
         self.peers: dict[str, PeerState] = {}
-        """The state of the members' controllers, as far as it was said; they run otherwise."""
-        self.lives: dict[str, int] = {}
-        """The life in which each node was last in a view here."""
+        """The reported state of each member's controller. Unlisted controllers are running."""
+        self.generations: dict[str, int] = {}
+        """Each node's generation in the last view that contained it."""
         self.left: dict[str, int] = {}
-        """Nodes that said goodbye and have not come back, with their last life."""
-        self.emptying: tuple[str, ...] = ()
-        """As heartbeat says it: see `crmd.dc.emptying`."""
+        """The last generation of each node that left cleanly and has not returned."""
+        self.draining: tuple[str, ...] = ()
+        """The lost nodes that are still stopping their resources. See `crmd.dc.draining_nodes`."""
         self.stop_failed: tuple[str, ...] = ()
         self.hold_until = Milliseconds(0)
-        """Until then what lost nodes ran is not recovered (stop-grace)."""
+        """The end of stop-grace, before which the resources of lost nodes are not recovered."""
         self._stops_until = Milliseconds(0)
-        """Who was lost without fencing may be stopping its services until then."""
+        """The time until which nodes that were lost without fencing may still be stopping their resources."""
         self.own_resets: tuple[SelfReset, ...] = ()
-        """The lives that reset themselves when they are cut off, as heartbeat says it."""
+        """The incarnations that reset themselves with a watchdog when they are isolated."""
         self._together_since: Milliseconds | None = None
-        """Since when this view and those before it could count on watchdog resets, and had no newcomer."""
+        """Since when this partition has been able to rely on watchdog resets without gaining a member."""
         self._without: dict[str, Milliseconds] = {}
-        """Since when each node that was in a view has not been in one."""
+        """When each former member left the view."""
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The members of the view."""
+        """The names of the current cluster members."""
         return self.view.names if self.view is not None else ()
 
     def last_seen(self, name: str) -> int:
-        """The life in which a node was last in a view here; 0: never."""
-        return self.lives.get(name, 0)
+        """Return the generation (incarnation number) with which a node was last a member, or 0 if it never was."""
+        return self.generations.get(name, 0)
 
     def controllers_up(self) -> dict[str, bool]:
-        """For each member, whether its controller is there."""
+        """Return whether each member's controller is running."""
         return {name: self.peers.get(name, "up") == "up" for name in self.names}
 
     def welcomed(self, message: Welcome) -> None:
-        """A messaging layer says where things stand."""
-        self.settings, self.peers, self.emptying = message.settings, dict(message.peers), message.emptying
+        """Store the initial settings and peer states from the cluster stack."""
+        self.settings, self.peers, self.draining = message.settings, dict(message.peers), message.emptying
         self.stop_failed = message.stop_failed
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
-        """The votes of the view are worth something else."""
+        """Store a new quorum state.
+
+        Also update two times that depend on quorum: the end of the `stop-grace` period in which lost nodes stop their
+        resources, and the start of the wait for their watchdogs to reset them.
+        """
         self.quorum = quorum
         if quorum.quorate:
             self.hold_until = max(self.hold_until, self._stops_until)
-        if not _decides(quorum):
+        if not _others_self_fence(quorum):
             self._together_since = None
         elif self._together_since is None:
             self._together_since = now
 
-    def without(self, name: str) -> Milliseconds | None:
-        """Since when a majority has been together without this node; None: it has not."""
+    def excluded_since(self, name: str) -> Milliseconds | None:
+        """Return the time since which a node has continuously been outside this majority partition, or None.
+
+        Watchdog fencing measures its timeout from this time.
+        """
         if self._together_since is None or self.view is None or name in self.view.names:
             return None
         return max(self._together_since, self._without.get(name, self._together_since))
 
-    def _note_company(self, message: ViewInstalled, now: Milliseconds) -> None:
-        """Who comes from elsewhere may have been with those who are not here until now."""
+    def _update_exclusion_times(self, message: ViewInstalled, now: Milliseconds) -> None:
+        """Update the time since which each absent node has been outside this partition.
+
+        All times are reset when a member joins, because the new member may have been in contact with the absent nodes
+        until now.
+        """
         before = () if self.view is None else self.view.members
         newcomer = any(one not in before or one.name in message.lost for one in message.view.members)
-        if newcomer or not _decides(message.quorum):
+        if newcomer or not _others_self_fence(message.quorum):
             self._together_since = None
         self.quorum_changed(message.quorum, now)
         for one in before:
@@ -93,13 +104,15 @@ class KnownMembership:
     def installed(
         self, message: ViewInstalled, now: Milliseconds, *, fencing: bool, voters: tuple[str, ...] = ()
     ) -> None:
-        """Another view holds. Without fencing those that were lost have `stop-grace` to stop what they run.
+        """Store a new cluster membership.
 
-        So have all `voters` that are missing where this node had no quorum: they may have had it until a moment ago.
+        If fencing is disabled, lost nodes are given the `stop-grace` period to stop their resources. If this node had
+        no quorum before, the period also applies to every absent node in `voters`. Those nodes may have had quorum, and
+        run resources, until now.
         """
         unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
-        self._note_company(message, now)
+        self._update_exclusion_times(message, now)
         before, view = self.view, message.view
         self.view, self.quorum = view, message.quorum
         if before is not None:
@@ -107,7 +120,7 @@ class KnownMembership:
             self.peers = {name: state for name, state in self.peers.items() if name in stayed}
         self.left |= {name: self.last_seen(name) for name in message.left}
         for member in view.members:
-            self.lives[member.name] = member.generation
+            self.generations[member.name] = member.generation
         for name in (*message.lost, *view.names):
             self.left.pop(name, None)
         grace = self.settings.stop_grace_ms
@@ -119,19 +132,21 @@ class KnownMembership:
                 self.hold_until = max(self.hold_until, self._stops_until)
 
     def lost(self) -> None:
-        """This node is in no view."""
+        """Clear the view and quorum after this node has dropped out of the membership."""
         self.view, self.quorum = None, NO_QUORUM
         self._together_since = None
 
 
-def _decides(quorum: Quorum) -> bool:
-    """Return whether every node outside this partition stops feeding its watchdog."""
+def _others_self_fence(quorum: Quorum) -> bool:
+    """Return whether this partition's quorum guarantees that all nodes outside it have lost quorum, and so will let
+    their watchdogs reset them.
+    """
     is_chosen_half = quorum.by_device and 2 * quorum.votes == quorum.expected
     return quorum.quorate and (quorum.basis == "majority" or is_chosen_half) and quorum.expected > 2
 
 
-def in_words(message: ViewInstalled) -> str:
-    """A view for the log: `view 3: n1, n2; lost n3`."""
-    parts = [f"view {message.view.number}: {', '.join(message.view.names)}"]
+def describe_view(message: ViewInstalled) -> str:
+    """Describe a membership for the log, such as `membership 3: n1, n2; lost n3`."""
+    parts = [f"membership {message.view.number}: {', '.join(message.view.names)}"]
     parts += [f"{word} {', '.join(names)}" for word, names in (("lost", message.lost), ("left", message.left)) if names]
     return "; ".join(parts)

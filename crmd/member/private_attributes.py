@@ -1,8 +1,8 @@
-"""The private attributes of all nodes, as this controller keeps them: in its memory, and nowhere else.
+"""This controller's in-memory copy of the private attributes of all nodes.
 
-Those of one node are one value with one version, so that the newer of two is told without a history of changes. Only a
-DC that a node's life is a member under makes versions of it, and terms grow: so its versions have one order, also where
-partitions meet.
+A node's attributes form one versioned set, so two copies can be compared without a change log. Only the DC of the
+node's own partition creates versions for an incarnation, and terms increase. The versions are therefore totally
+ordered, even when partitions merge.
 """
 
 from __future__ import annotations
@@ -13,40 +13,49 @@ from crmd.peer_messages import PrivateSet, Term
 from heartbeat.messages import Member
 
 ATTRIBUTES_MAX = 1024
-"""So many a node may have,"""
+"""The maximum number of private attributes per node."""
 BYTES_MAX = 256 * 1024
-"""and so long may their names and values be together."""
+"""The maximum total size of a node's private attribute names and values."""
 COUNTED_MAX = 64
-"""So many of a node's last additions (`value++`) are known again when they are repeated to another DC."""
+"""The number of increments (`value++`) remembered per node, to detect those that are resent to a new DC."""
 DELETED_MAX, DELETED_NAME_MAX = 4096, 256
-"""So many deleted attributes are known by name, if that is no longer."""
+"""The number of deleted attribute names that are remembered, and their maximum length."""
 
 
 class PrivateAttributes:
-    """Invariant: a set is of the life in which its node is in the view, or of none where the node is not."""
+    """The private attributes of all nodes, which are replicated in memory instead of through the CIB.
+
+    A node's attributes are discarded whenever it joins, leaves or restarts.
+    """
 
     def __init__(self) -> None:
-        self._lives: dict[str, int] = {}
+        self._generations: dict[str, int] = {}
         self._sets: dict[str, PrivateSet] = {}
         self._deleted: dict[tuple[str, str], None] = {}
 
     @property
     def sets(self) -> tuple[PrivateSet, ...]:
-        """All that is known, empty sets too: they outdate what others may still have."""
+        """The private attributes of each node.
+
+        A node whose attributes were all deleted has an empty entry, so that the deletion is replicated too.
+        """
         return tuple(self._sets.values())
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes that have any."""
+        """The nodes that have at least one private attribute."""
         return tuple(node for node, each in self._sets.items() if each.values)
 
     @property
     def deleted(self) -> tuple[tuple[str, str], ...]:
-        """Node and name of those that were deleted last; they may have a value again."""
+        """The node and name of recently deleted attributes, some of which may have been set again."""
         return tuple(self._deleted)
 
     def note_deleted(self, node: str, name: str) -> None:
-        """Agents tell an attribute that has no value now from one that nobody knows; so too with those in the CIB."""
+        """Remember that a private or transient node attribute was deleted.
+
+        Resource agents expect a different query result for a deleted attribute than for one that never existed.
+        """
         if len(name) > DELETED_NAME_MAX:
             return
         self._deleted.pop((node, name), None)
@@ -56,37 +65,43 @@ class PrivateAttributes:
 
     def _keep(self, newer: PrivateSet) -> None:
         staying = dict(newer.values)
-        for name in self.of(newer.node):
+        for name in self.values_for(newer.node):
             if name not in staying:
                 self.note_deleted(newer.node, name)
         self._sets[newer.node] = newer
 
-    def of(self, node: str) -> dict[str, str]:
-        """Those of one node, by name."""
+    def values_for(self, node: str) -> dict[str, str]:
+        """Return a node's private attributes by name."""
         return dict(self._sets[node].values) if node in self._sets else {}
 
     def has_counted(self, node: str, request: tuple[str, int]) -> bool:
-        """Whether the addition that a member asked for under a number was made."""
+        """Return whether a request to increment a private attribute was already applied.
+
+        The request is identified by its member and request number.
+        """
         return node in self._sets and request in self._sets[node].counted
 
     def view(self, members: Iterable[Member]) -> None:
-        """These are the members now: the attributes of whoever went or came end."""
-        self._lives = {member.name: member.generation for member in members}
-        self._sets = {node: each for node, each in self._sets.items() if each.life == self._lives.get(node)}
+        """Update the membership, and drop the attributes of nodes that left, joined or restarted."""
+        self._generations = {member.name: member.generation for member in members}
+        self._sets = {node: each for node, each in self._sets.items() if each.life == self._generations.get(node)}
 
-    def take(self, sets: Iterable[PrivateSet]) -> tuple[PrivateSet, ...]:
-        """Keep what is newer than that which is here, and return it."""
+    def merge(self, sets: Iterable[PrivateSet]) -> tuple[PrivateSet, ...]:
+        """Merge private attributes received from another node.
+
+        `sets` has one versioned entry per node. Store and return the entries that are newer than the local ones.
+        """
         newer = []
         for each in sets:
             known = self._sets.get(each.node)
-            if each.life == self._lives.get(each.node) and (known is None or known.version < each.version):
+            if each.life == self._generations.get(each.node) and (known is None or known.version < each.version):
                 self._keep(each)
                 newer.append(each)
         return tuple(newer)
 
     def put(self, node: str, values: Mapping[str, str], term: Term, *counted: tuple[str, int]) -> PrivateSet:
-        """Make the next version of a node's attributes."""
-        known = self._sets.get(node) or PrivateSet(node, self._lives.get(node), (0, 0, 0))
+        """Replace a node's private attributes with `values`, and return them with an incremented version number."""
+        known = self._sets.get(node) or PrivateSet(node, self._generations.get(node), (0, 0, 0))
         view, round_ = max(known.version[:2], (term.view, term.round))
         version = (view, round_, known.version[2] + 1)
         made = PrivateSet(node, known.life, version, tuple(values.items()), (*known.counted, *counted)[-COUNTED_MAX:])
@@ -94,13 +109,15 @@ class PrivateAttributes:
         return made
 
 
-def excess(node: str, present: Mapping[str, str], name: str, value: str | None) -> str:
-    """Why a node can't have this value beside those that are present; empty where it can."""
+def limit_error(node: str, present: Mapping[str, str], name: str, value: str | None) -> str:
+    """Return an error message if setting an attribute would exceed the node's limits, or an empty string."""
     if value is None:
         return ""
     if name not in present and len(present) >= ATTRIBUTES_MAX:
-        return f"{node} has {len(present)} private attributes, and at most {ATTRIBUTES_MAX} are kept: delete some"
+        return (
+            f"{node} already has {len(present)} private attributes and the limit is {ATTRIBUTES_MAX}; delete some first"
+        )
     size = sum(len(key.encode()) + len(text.encode()) for key, text in {**present, name: value}.items())
     if size > BYTES_MAX:
-        return f"the private attributes of {node} would have {size} bytes, and at most {BYTES_MAX} are kept"
+        return f"the private attributes of {node} would take {size} bytes, but the limit is {BYTES_MAX}"
     return ""

@@ -1,9 +1,12 @@
-"""Keeps the record of live migrations plain: what is over leaves the history (pure functions).
+"""Removes finished live migrations from the operation history.
 
-`migrate_to` and `migrate_from` have entries of their own, which no later operation replaces. An arrival is over with
-the next stop on its node. A departure is over when its source has gone on, and its target has confirmed the arrival, or
-that nothing is there. The DC knows that as it records; from the histories alone it can't always be told later
-(`pengine.status.migration_history`). A step that failed stays, so that people see it; a departure loses its target.
+`migrate_to` and `migrate_from` have their own history entries, which no later operation replaces. A `migrate_from` is
+finished by the next stop on its node. A `migrate_to` is finished when the source has run a later operation, and the
+target has confirmed that the resource arrived or is absent.
+
+The DC knows this while it records the results, but it cannot always be deduced later
+(`pengine.status.migration_history`). A failed step stays visible to users, though a failed `migrate_to` loses its
+target.
 """
 
 from __future__ import annotations
@@ -15,10 +18,10 @@ from msgspec.structs import replace
 
 from cib import status
 from cib.requests import Request
-from cib.typed.status_view import HistoryEntryView
-from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.orders import META, TransitionKey
-from lrmd.actions import is_probe
+from cib.typed_views.status_view import HistoryEntryView
+from crmd.recorded.remote_connection_results import CONNECTION
+from crmd.recorded.transition_actions import META, TransitionKey
+from lrmd.action_types import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from pengine.graph import ANNOUNCED
 
@@ -26,30 +29,34 @@ _DEPARTURE, _ARRIVAL = "migrate_to", "migrate_from"
 
 
 class Histories(Protocol):
-    """The CIB, as far as it is read here."""
+    """The part of `CibView` that is needed to read operation histories."""
 
     def node_names(self) -> tuple[str, ...]:
-        """The cluster nodes."""
+        """Return the names of the cluster nodes."""
 
     def remote_nodes(self) -> Collection[str]:
         """Return the names of the remote and guest nodes."""
 
     def id_of(self, name: str) -> str:
-        """A node's id."""
+        """Return the CIB ID of the named node."""
 
     def history(self, name: str, resource: str = "") -> tuple[HistoryEntryView, ...]:
-        """What is recorded of a node's operations, of one resource or of all."""
+        """Return a node's operation history, for one resource or for all."""
 
 
 def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
-    """What goes from the histories before a result is written."""
+    """Return the CIB requests that delete a live migration's history entries, if `result` shows that the migration is
+    over.
+
+    Apply these requests before recording the result.
+    """
     operation = result.operation
     if operation.interval_ms or operation.action == _DEPARTURE:
         return []
     here = cib.history(node, operation.resource)
     if not here:
         return []
-    # The names in an announcement would outlast the result that is written over it.
+    # The source and target in a migration announcement would survive in the result that overwrites it.
     announced = [each for each in here if each.migrate_source and each.entry.endswith("_last_0")]
     requests = [_delete(cib, node, each) for each in announced if operation.action != _ARRIVAL]
     stopped = operation.action == "stop" and result.succeeded
@@ -63,29 +70,39 @@ def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
 
 
 def _may_be_target(history: Sequence[HistoryEntryView]) -> bool:
-    """Return whether the next operation on a node can be a check for a migrated resource.
+    """Return whether a resource's history on a node suggests that the node may be the target of a live migration.
 
-    This spares an ordinary stop the search through hundreds of remote nodes. If that leaves a migration in doubt, the
-    scheduler checks the node again, and its history then says that the resource is stopped.
+    This is so if an entry names a migration source or shows the resource as stopped. The test is a quick filter that
+    avoids searching the histories of all other nodes after every ordinary stop.
+
+    A missed migration is harmless. The scheduler checks the resource on this node again, and by then the history shows
+    it as stopped, so the test returns True.
     """
-    return any(each.migrate_source or _says_stopped(each) for each in history)
+    return any(each.migrate_source or _shows_stopped(each) for each in history)
 
 
 def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[Request]:
-    """A stop ends the arrival on its node, and the departure of which the target's own history tells."""
+    """Return the requests that clear finished live migrations from a node's history when the resource stops there.
+
+    They cover a successful `migrate_from`, and a `migrate_to` whose target has recorded the matching `migrate_from`.
+    """
     requests: list[Request] = []
     for entry in before:
-        if entry.operation == _ARRIVAL and _went_well(entry):
+        if entry.operation == _ARRIVAL and _succeeded(entry):
             requests.append(_delete(cib, node, entry))
         elif entry.operation == _DEPARTURE and entry.migrate_target:
             there = cib.history(entry.migrate_target, entry.resource)
-            if any(each.operation == _ARRIVAL and _of_one_decision(each, entry) for each in there):
+            if any(each.operation == _ARRIVAL and _same_transition(each, entry) for each in there):
                 requests.append(_end_departure(cib, node, entry))
     return requests
 
 
 def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]) -> list[Request]:
-    """A node says what it has of a resource: that ends the departures to it after which their sources have gone on."""
+    """Return the CIB requests that delete the source nodes' `migrate_to` history entries, now that the migration target
+    has reported the resource's state.
+
+    An entry is kept if it is still the source node's latest operation on the resource.
+    """
     requests: list[Request] = []
     for source in sources:
         there = cib.history(source, resource) if source != target else ()
@@ -101,48 +118,61 @@ def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]
 
 
 def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
-    """What has to go with a node's history, of one resource or of all.
+    """Return the CIB requests that force a probe on live migration targets, for use when the source node's history is
+    deleted.
 
-    A departure that nobody announced is all that says that its target's history is out of date. That goes too, so that
-    the resource is probed there. An announcement or an early stop says so itself, and stays: a probe may come too soon.
+    The source's `migrate_to` entry may be the only evidence that the resource could be running on the target. The
+    resource's history on the target is therefore erased, which makes the scheduler probe it there.
+
+    The exception is a target whose own history already records the incoming migration (see `may_arrive`). That history
+    is kept, because a probe could run before the resource has arrived.
     """
     departures = [entry for entry in cib.history(source, resource) if entry.operation == _DEPARTURE]
-    return [request for entry in departures for request in _doubt(cib, entry.migrate_target, entry.resource)]
+    return [request for entry in departures for request in _force_probe(cib, entry.migrate_target, entry.resource)]
 
 
 def left_out(cib: Histories, result: Finished) -> list[Request]:
-    """What has to go for a result that gets no place in the history.
+    """Return the CIB requests that force a probe on a migration's target node, for a `migrate_to` result that will not
+    be written to the history.
 
-    A source that stood still, and was not fenced, may end its departure long after the target's last stop.
+    The probe is needed because a source node that stalled and was not fenced can complete the migration long after the
+    target recorded the resource as stopped.
     """
     operation = result.operation
     if operation.action != _DEPARTURE:
         return []
-    return _doubt(cib, operation.meta.get(f"{META}migrate_target", ""), operation.resource)
+    return _force_probe(cib, operation.meta.get(f"{META}migrate_target", ""), operation.resource)
 
 
-def _doubt(cib: Histories, target: str, resource: str) -> list[Request]:
-    """Have a resource probed on a target whose history says that it is stopped, and no more."""
+def _force_probe(cib: Histories, target: str, resource: str) -> list[Request]:
+    """Return the request that forces a probe on a migration target, if its history shows only that the resource
+    stopped.
+    """
     if target not in _hosts(cib):
         return []
     single = [each for each in cib.history(target, resource) if not each.interval_ms]
     last = max(single, key=lambda each: each.call_id, default=None)
-    if last is None or not _says_stopped(last) or may_arrive(single):
+    if last is None or not _shows_stopped(last) or may_arrive(single):
         return []
     return [status.delete_history(cib.id_of(target), resource)]
 
 
 def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
-    """Whether the last that a node was ordered of a resource says that it may migrate there: an announcement, or a stop
-    that could not wait for the source."""
+    """Return whether a resource's history on a node shows that a live migration to that node may still be in progress.
+
+    This is so if the last entry announces an incoming migration, or is a stop that ran before the source node had
+    finished the migration.
+    """
     last = max((each for each in history if not each.interval_ms), key=lambda each: each.call_id, default=None)
-    return last is not None and bool(last.migrate_source) and _says_stopped(last)
+    return last is not None and bool(last.migrate_source) and _shows_stopped(last)
 
 
-def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
-    """An executor's results of one resource, oldest first, without what is over by them alone.
+def without_finished_migrations(results: Sequence[Finished]) -> tuple[Finished, ...]:
+    """Return an executor's results for one resource, oldest first, omitting live migrations that were followed by a
+    stop.
 
-    Of departures these are the announced ones: what is left to say of them, their targets say.
+    A `migrate_to` result is omitted only if the target node was notified of the migration, because the target's own
+    history then records the outcome.
     """
     kept: list[Finished] = []
     seen: set[str] = set()
@@ -154,7 +184,7 @@ def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
             kept.append(result)
             continue
         if operation.action in seen:
-            continue  # a later one stands in its place
+            continue  # A later one replaces it.
         seen.add(operation.action)
         if not stopped or (operation.action == _DEPARTURE and ANNOUNCED not in operation.meta):
             kept.append(result)
@@ -171,7 +201,7 @@ def _hosts(cib: Histories) -> tuple[str, ...]:
 
 def _end_departure(cib: Histories, source: str, entry: HistoryEntryView) -> Request:
     deletion = _delete(cib, source, entry)
-    if _went_well(entry):
+    if _succeeded(entry):
         return deletion
     without_target = status.tag("lrm_rsc_op", [("id", entry.entry), ("migrate_target", "")])
     return Request("modify", xpath=deletion.xpath, xml=f"{without_target}/>".encode())
@@ -181,16 +211,16 @@ def _delete(cib: Histories, node: str, entry: HistoryEntryView) -> Request:
     return status.delete_history_entry(cib.id_of(node), entry.resource, entry.entry)
 
 
-def _of_one_decision(one: HistoryEntryView, other: HistoryEntryView) -> bool:
+def _same_transition(one: HistoryEntryView, other: HistoryEntryView) -> bool:
     first, second = TransitionKey.parse(one.transition_key), TransitionKey.parse(other.transition_key)
     return (
         first is not None and second is not None and (first.uuid, first.transition) == (second.uuid, second.transition)
     )
 
 
-def _went_well(entry: HistoryEntryView) -> bool:
+def _succeeded(entry: HistoryEntryView) -> bool:
     return entry.status == OperationStatus.DONE and entry.rc == OcfExit.OK
 
 
-def _says_stopped(entry: HistoryEntryView) -> bool:
-    return _went_well(entry) if entry.operation == "stop" else entry.rc == OcfExit.NOT_RUNNING
+def _shows_stopped(entry: HistoryEntryView) -> bool:
+    return _succeeded(entry) if entry.operation == "stop" else entry.rc == OcfExit.NOT_RUNNING

@@ -1,6 +1,6 @@
-"""The way to a cluster from a machine that is no node of it, as the variables CIB_server, CIB_port, CIB_user, … say.
+"""Connects and logs in to a cluster from another machine, using CIB_server, CIB_port, CIB_user and related variables.
 
-Names and meanings are those of Pacemaker's remote clients. What is asked afterwards is the same as on a node.
+The variables have the same meaning as in Pacemaker. After the login, the protocol is the same as for a local client.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ import msgspec
 
 from crmd.client_errors import ClientError, NotConnected
 from crmd.messages import Done, Failed, Login
-from crmd.remote_access.files import CA, DEFAULT_PORT, REQUEST_BYTES_MAX, UnusableFile, client_context
+from crmd.remote_access.credential_files import CA, DEFAULT_PORT, REQUEST_BYTES_MAX, UnusableFile, client_context
 from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
-from ipc.blocking import FramedSocket, Unreachable
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.blocking_client import FramedSocket, Unreachable
 
 LOGIN_S = 20.0
 """How long the connection and the login may take together."""
@@ -29,35 +29,38 @@ _NO = ("false", "off", "no", "n", "0")
 
 
 class RemoteConnection(FramedSocket):
-    """Frames between this machine and a node, after the login."""
+    """An authenticated TLS connection to a cluster node's remote administration port."""
 
     def __init__(self) -> None:
-        """Connect as the environment says. Raises ClientError."""
+        """Connect and log in with the settings from the environment, or raise `ClientError`."""
         super().__init__(log_in())
 
     def unreachable(self, reason: str) -> Unreachable:
-        """Return the exception that names the node."""
+        """Return the exception for a lost connection, naming the server."""
         return Unreachable(lost(reason))
 
     def send(self, payload: bytes) -> None:
-        """Send one frame. Raises Unreachable, and ClientError for one that the node would not read."""
+        """Send one frame. Raise `Unreachable` on failure, or `ClientError` if it exceeds the server's size limit."""
         if len(payload) > REQUEST_BYTES_MAX:
-            text = f"{len(payload)} bytes are too much for a request from another machine: do it on a node"
+            text = (
+                f"the request ({len(payload)} bytes) is too large for remote administration; run the command "
+                "on a cluster node"
+            )
             raise ClientError(exit_codes.PROTOCOL, text)
         super().send(payload)
 
 
 def lost(reason: str) -> str:
-    """The sentence for a node that does not answer, or does no more."""
+    """Return the error message for an unreachable server."""
     server, port = _server()
     return f"cannot reach the cluster at {server}, port {port} ({reason})"
 
 
 def log_in() -> ssl.SSLSocket:
-    """Return a socket over which requests can be sent. Raises ClientError."""
+    """Connect, log in and return the TLS socket, or raise `ClientError`."""
     address = _server()
     if os.environ.get("CIB_encrypted", "").lower() in _NO:  # noqa: SIM112
-        raise ClientError(exit_codes.CONFIG, "the cluster does not talk in clear text: unset CIB_encrypted")
+        raise ClientError(exit_codes.CONFIG, "unencrypted connections are not supported: unset CIB_encrypted")
     context = _context()
     try:
         plain = socket.create_connection(address, LOGIN_S)
@@ -67,20 +70,22 @@ def log_in() -> ssl.SSLSocket:
             plain.close()
             raise
     except ssl.SSLCertVerificationError as error:
-        text = f"what answers at {address[0]}, port {address[1]}, is not the cluster of {_ca()}: {error.verify_message}"
+        text = (
+            f"cannot verify the certificate of {address[0]}, port {address[1]}, against {_ca()}: {error.verify_message}"
+        )
         raise NotConnected(text) from error
     except OSError as error:
         raise NotConnected(lost(error.strerror or str(error))) from error
     try:
-        _say_who(FramedSocket(secured))
+        _authenticate(FramedSocket(secured))
     except BaseException:
         secured.close()
         raise
     return secured
 
 
-def _say_who(connection: FramedSocket) -> None:
-    """Raises ClientError."""
+def _authenticate(connection: FramedSocket) -> None:
+    """Send the credentials and wait for the reply. Raise `ClientError` if the login fails."""
     user = os.environ.get("CIB_user", "")  # noqa: SIM112
     password = ""
     if not os.environ.get("CIB_cert_file"):  # noqa: SIM112
@@ -95,19 +100,19 @@ def _say_who(connection: FramedSocket) -> None:
     if isinstance(answer, Failed):
         raise ClientError(answer.rc, f"login refused: {answer.text}")
     if not isinstance(answer, Done):
-        raise NotConnected(lost(f"it answered the login with {type(answer).__name__}"))
+        raise NotConnected(lost(f"unexpected reply to the login: {type(answer).__name__}"))
 
 
 @cache
 def _ask_password(user: str, server: str) -> str:
-    """Ask a person, once for all connections of this program. Raises ClientError where there is none."""
+    """Prompt for the password once per process. Raise `ClientError` if there is no terminal."""
     if not sys.stdin.isatty():
-        raise ClientError(exit_codes.CONFIG, f"CIB_passwd, or CIB_cert_file, is needed to log in as {user} at {server}")
+        raise ClientError(exit_codes.CONFIG, f"set CIB_passwd or CIB_cert_file to log in as {user} at {server}")
     return getpass(f"Password of {user} for the cluster at {server}: ")
 
 
 def _context() -> ssl.SSLContext:
-    """Raises ClientError."""
+    """Return the TLS context with the CA and any client certificate, or raise `ClientError`."""
     try:
         context = client_context(_ca())
     except UnusableFile as error:
@@ -116,7 +121,7 @@ def _context() -> ssl.SSLContext:
         try:
             context.load_cert_chain(certificate, os.environ.get("CIB_key_file") or None)  # noqa: SIM112
         except OSError as error:
-            text = f"the certificate {certificate} can't be used: {error.strerror or error}"
+            text = f"cannot load the certificate {certificate}: {error.strerror or error}"
             raise ClientError(exit_codes.CONFIG, text) from error
     return context
 
@@ -126,8 +131,8 @@ def _ca() -> Path:
 
 
 def _server() -> tuple[str, int]:
-    """Raises ClientError."""
+    """Return the server's host and port from the environment. Raise `ClientError` if the port is invalid."""
     port = os.environ.get("CIB_port") or str(DEFAULT_PORT)  # noqa: SIM112
     if not port.isascii() or not port.isdigit() or not 0 < int(port[:6]) < 65536:
-        raise ClientError(exit_codes.CONFIG, f"CIB_port is no port: {port!r}, expected 1 to 65535")
+        raise ClientError(exit_codes.CONFIG, f"invalid CIB_port {port!r}: expected 1 to 65535")
     return os.environ.get("CIB_server") or "localhost", int(port)  # noqa: SIM112

@@ -1,9 +1,8 @@
-"""`python -m crmd.remote_access.gate PORT NODE`: lets clients of other machines in, over TLS, to the controller's
-socket.
+"""`python -m crmd.remote_access.gate PORT NODE`: the TLS proxy between remote clients and the controller's socket.
 
-A process of its own: what strangers send never reaches the controller, nor do the costs of encryption. It has a client
-log in, tells the controller for whom the connection is, and from then on passes bytes on. A client that does not read
-is felt by the controller as a full socket, like any local one. It ends with its standard input.
+A separate process keeps unauthenticated input and the cost of encryption away from the controller. It authenticates a
+client, passes the user's name to the controller, and then relays bytes. A slow client causes back pressure, like a
+local one. The process exits when its standard input closes.
 """
 
 from __future__ import annotations
@@ -19,38 +18,38 @@ import msgspec
 
 from crmd.log import NoteLog
 from crmd.messages import Failed
-from crmd.remote_access.files import USERS, UnusableFile, server_context, stamp, users_of
-from crmd.remote_access.limits import AddressLimits, block_of
+from crmd.remote_access.credential_files import USERS, UnusableFile, server_context, stamp, users_of
+from crmd.remote_access.login_limits import AddressLimits, block_of
 from crmd.remote_access.session import Authenticated, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
 from ipc import exit_codes
-from ipc.counted_notes import CountedNotes
-from ipc.directories import NodeDirectories
-from ipc.frames import FrameTooLarge
-from ipc.note import Level, Note
-from ipc.output import follow_rotation
-from ipc.units import Milliseconds
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.rate_limit import RateLimitedLog
+from ipc.log.record import Level, Note
+from ipc.log.rotation import follow_rotation
+from ipc.time_units import Milliseconds
+from ipc.transport.framing import FrameTooLarge
 
 ADDRESS_VARIABLE = "PACEKEEPER_REMOTE_ADDRESS"
-"""The address at which clients are waited for; not set: all that the node has."""
+"""The variable that sets the listening address. The default is all addresses."""
 LOGIN_S = 10.0
-"""From the connection to the end of the login."""
-LOOK_AGAIN_S = 2.0
-"""How often the files are looked at, and a port that is taken is tried again."""
+"""The time allowed for the TLS handshake and the login together."""
+RECHECK_S = 2.0
+"""The interval for checking the files for changes, and for retrying a port that is in use."""
 QUIET_AFTER_S = 60
-"""A client that is silent for so long is asked whether it is still there,"""
+"""The idle time before TCP keepalive probes begin."""
 GONE_AFTER_S = 120
-"""and is gone when it has not taken what was sent for so long."""
+"""A connection is dropped if sent data stays unacknowledged for this long."""
 
 
 class RemoteListener:
-    """The port and the connections over it."""
+    """Listens on the remote administration port and serves its connections."""
 
     def __init__(self, directories: NodeDirectories, address: tuple[str, int], log: NoteLog) -> None:
         self._directories = directories
         self._address = address
         self._log = log
-        self._notes = CountedNotes(log.note)
+        self._notes = RateLimitedLog(log.note)
         self._limits = AddressLimits()
         self._check = PasswordCheck(os.urandom(32))
         self._context: ssl.SSLContext | None = None
@@ -61,20 +60,20 @@ class RemoteListener:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self) -> None:
-        """Let clients in, whenever the files and the port allow it, until cancelled."""
+        """Accept clients whenever the certificates are valid and the port is available, until cancelled."""
         while True:
-            self._look_at_files()
+            self._reload_files()
             listener = self._listen() if self._context is not None else None
             if listener is not None:
                 with listener:
                     accepting = asyncio.create_task(self._accept(listener))
                     try:
                         while self._context is not None:
-                            await asyncio.sleep(LOOK_AGAIN_S)
-                            self._look_at_files()
+                            await asyncio.sleep(RECHECK_S)
+                            self._reload_files()
                     finally:
                         accepting.cancel()
-            await asyncio.sleep(LOOK_AGAIN_S)
+            await asyncio.sleep(RECHECK_S)
 
     def _listen(self) -> socket.socket | None:
         host, port = self._address
@@ -85,15 +84,15 @@ class RemoteListener:
             else:
                 listener = socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
         except (OSError, OverflowError) as error:
-            self._say_trouble(f"port {port} can't be opened: {error}")
+            self._log_error(f"cannot listen on port {port}: {error}")
             return None
         listener.setblocking(False)
         self._trouble = ""
-        self._note("notice", "remote.open", f"clients of other machines can connect to port {port}")
+        self._note("notice", "remote.open", f"listening for remote clients on port {port}")
         return listener
 
-    def _look_at_files(self) -> None:
-        """Take over what was changed; who may not log in any more is cut off."""
+    def _reload_files(self) -> None:
+        """Reload changed certificates and users, and disconnect clients whose credentials are no longer valid."""
         directory = self._directories.remote
         now = stamp(directory)
         if now == self._stamp:
@@ -103,13 +102,17 @@ class RemoteListener:
             self._context, self._users = server_context(directory), users_of(directory)
         except UnusableFile as error:
             self._context, self._users = None, RemoteUsers({}, {})
-            self._say_trouble(str(error))
+            self._log_error(str(error))
         if self._users.wrong_lines:
             lines = ", ".join(map(str, self._users.wrong_lines))
-            self._note("warning", "remote.users", f"{directory / USERS}: these lines mean nothing: {lines}")
+            self._note("warning", "remote.users", f"{directory / USERS}: ignoring invalid lines: {lines}")
         for writer, known in self._inside.items():
             if not known.may_stay(self._users):
-                self._note("notice", "remote.ended", f"the login of {known.user} does not hold any more")
+                self._note(
+                    "notice",
+                    "remote.ended",
+                    f"disconnecting remote user {known.user}, whose credentials are no longer valid",
+                )
                 writer.transport.abort()
 
     async def _accept(self, listener: socket.socket) -> None:
@@ -118,7 +121,7 @@ class RemoteListener:
             try:
                 accepted, address = await loop.sock_accept(listener)
             except OSError as error:  # no file descriptor is left, or the client was gone at once
-                self._note("warning", "remote.not_taken", f"a client could not be taken: {error.strerror}")
+                self._note("warning", "remote.not_taken", f"cannot accept a remote connection: {error.strerror}")
                 await asyncio.sleep(0.1)
                 continue
             task = asyncio.create_task(self._serve(accepted, str(address[0])))
@@ -126,15 +129,15 @@ class RemoteListener:
             task.add_done_callback(self._tasks.discard)
 
     async def _serve(self, accepted: socket.socket, address: str) -> None:
-        """One connection from its beginning to its end."""
-        self._look_at_files()  # who was let in a moment ago need not wait for the next look
+        """Serve one connection: apply the limits, authenticate the client and relay its requests."""
+        self._reload_files()  # Let a newly added user log in without waiting for the next check.
         block, context = block_of(address), self._context
         reason = self._limits.connects(block) if context is not None else "the port is being closed"
         if context is None or reason:
-            self._note("info", "remote.turned_away", f"{address} is turned away: {reason}")
+            self._note("info", "remote.turned_away", f"rejected a connection from {address}: {reason}")
             accepted.close()
             return
-        _notice_death(accepted)
+        _enable_keepalive(accepted)
         outside: Streams | None = None
         known: Authenticated | None = None
         try:
@@ -145,7 +148,7 @@ class RemoteListener:
             self._limits.refused(block, _now())
             self._note("warning", "remote.refused", f"a login as {str(error)[:64]!r} from {address} was refused")
         except (OSError, EOFError, FrameTooLarge, msgspec.DecodeError) as error:
-            self._note("info", "remote.no_login", f"{address} did not log in: {str(error) or 'it took too long'}")
+            self._note("info", "remote.no_login", f"{address} did not log in: {str(error) or 'timed out'}")
         finally:
             self._limits.leaves(block)
             if outside is None:
@@ -157,38 +160,38 @@ class RemoteListener:
         if not known.may_stay(self._users):  # the files may have changed since the login began
             outside.writer.close()
         elif reason := self._limits.logged_in(block, known.user):
-            outside.send(Failed(0, exit_codes.TRY_AGAIN, f"{reason}; end some and try again"))
+            outside.send(Failed(0, exit_codes.TRY_AGAIN, f"{reason}; close some connections and try again"))
             outside.writer.close()
             fields: dict[str, str | int | bool] = {"user": known.user, "address": address, "program": known.program}
-            text = f"a connection of {known.user} from {address} was refused: {reason}"
-            self._notes.tell(known.user, Note("warning", "remote.no_room", text, fields))
+            text = f"rejected a connection by {known.user} from {address}: {reason}"
+            self._notes.log(known.user, Note("warning", "remote.no_room", text, fields))
         else:
             await self._serve_known(outside, known, address)
 
     async def _serve_known(self, outside: Streams, known: Authenticated, address: str) -> None:
-        self._note("info", "remote.client", f"{known.user} uses the cluster from {address}")
+        self._note("info", "remote.client", f"{known.user} logged in from {address}")
         self._inside[outside.writer] = known
         try:
             await hand_over(outside, known, address, self._directories.crmd_socket)
         except FrameTooLarge as error:
-            self._note("warning", "remote.too_long", f"a request of {known.user} from {address} is refused: {error}")
+            self._note("warning", "remote.too_long", f"rejected a request by {known.user} from {address}: {error}")
         finally:
             del self._inside[outside.writer]
             self._limits.logged_out(known.user)
             outside.writer.close()
 
-    def _say_trouble(self, text: str) -> None:
-        """Once, however often it is tried again."""
+    def _log_error(self, text: str) -> None:
+        """Log why remote clients cannot connect, unless the same error was just logged."""
         if text != self._trouble:
-            self._note("error", "remote.closed", f"clients of other machines can't connect: {text}")
+            self._note("error", "remote.closed", f"remote clients cannot connect: {text}")
         self._trouble = text
 
     def _note(self, level: Level, event: str, text: str) -> None:
         self._log.note(Note(level, event, text))
 
 
-def _notice_death(accepted: socket.socket) -> None:
-    """Have the kernel end the connection when the other machine does not answer any more."""
+def _enable_keepalive(accepted: socket.socket) -> None:
+    """Enable TCP keepalives, so that the kernel closes the connection to a dead peer."""
     accepted.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, QUIET_AFTER_S)
     accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, QUIET_AFTER_S // 4)
@@ -200,7 +203,7 @@ def _now() -> Milliseconds:
 
 
 async def _until_input_ends(work: Coroutine[None, None, None]) -> None:
-    """Work until whoever started this process is gone."""
+    """Run `work` until standard input closes, which means that the parent process has exited."""
     reader = asyncio.StreamReader()
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
     task = asyncio.create_task(work)
@@ -212,7 +215,7 @@ async def _until_input_ends(work: Coroutine[None, None, None]) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Serve until standard input ends; return the exit status."""
+    """Run the remote administration proxy until standard input closes, and return the exit status."""
     follow_rotation()
     port, node = arguments
     log = NoteLog()

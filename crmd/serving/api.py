@@ -1,7 +1,7 @@
-"""The server side of the client API: connections, what they subscribed to, and who gets which answer.
+"""The server side of the client API, which manages connections, subscriptions and replies.
 
-What can be answered from what this node has (its replica, the controller's last state, documents that were set aside)
-is answered here; all else goes to the controller and comes back as an Answer.
+Requests that need only the local CIB, the last cluster state or the saved conflicting copies are answered here. All
+others go to the controller's core.
 """
 
 import asyncio
@@ -20,7 +20,6 @@ from cib.replication.dry_run import WriteConditions
 from cib.requests import Request
 from cib.tree.xml import finder
 from cib.tree.xpath_cost import CostlyExpression, is_costly
-from crmd.asker import Asker, one_line
 from crmd.messages import (
     ActFor,
     ApplyCib,
@@ -56,78 +55,86 @@ from crmd.messages import (
     ReadIncidents,
     ReadMetadata,
     ReadOutput,
+    ReloadResource,
     RunCommand,
     Subscribe,
     TryWrites,
     UpdateAttribute,
     WaitIdle,
 )
+from crmd.request_origin import Requester, one_line
 from crmd.serving import audit, dry_runs
-from crmd.serving.disks import DiskReader
-from crmd.serving.fair_turns import FairTurns
-from crmd.serving.listener import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
-from crmd.serving.machine_channels import MachineChannel
-from crmd.serving.machine_rights import of_machine
-from crmd.serving.masked_cib import MaskedCib
-from crmd.serving.query_process import AT_ONCE, QueryProcesses
-from crmd.serving.quotas import CONNECTIONS_MAX, NoRoom
+from crmd.serving.cib_secret_masking import MaskedCib
+from crmd.serving.client_quotas import CONNECTIONS_MAX, QuotaExceeded
+from crmd.serving.fair_semaphore import FairSemaphore
+from crmd.serving.listener import LARGE_BYTES, ClientAcceptor, ToolClient, subject_of, unread_text
+from crmd.serving.remote_node_channels import MachineChannel
+from crmd.serving.remote_node_permissions import authorise_remote_request
+from crmd.serving.sbd_drbd_status import DiskReader
 from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
+from crmd.serving.xpath_query_process import AT_ONCE, QueryProcesses
 from crmd.wire import MalformedClientMessage, decode_request
 from heartbeat.messages import Status
-from ipc import exit_codes, unix
-from ipc.frames import MAX_FRAME_BYTES
-from ipc.limits import MIB, limits_of
-from ipc.note import Note
-from ipc.permissions import Deed, may, those_who_may
+from ipc import exit_codes
+from ipc.access.permission_table import Privilege, describe_permitted_users, may
+from ipc.log.record import Note
+from ipc.size_limits import MIB, limits_of
+from ipc.transport import unix_sockets
+from ipc.transport.framing import MAX_FRAME_BYTES
 
 MAX_OUTSTANDING = 64
-"""Requests of one connection that wait for the controller at the same time."""
+"""The maximum number of unanswered requests per connection."""
 BODY_S = 60.0
 """How long a large request may take from its first byte to its last."""
 CHANGES_OF_ONE_MAX = 8
-"""Changes of one user that are under way at the same time; others wait for these."""
+"""The maximum number of concurrent changes per user. Further changes wait."""
 CHANGES_MAX = 64
 LARGE_REQUESTS_MAX = 4
-"""Of those who are not trusted, and of each of them one."""
+"""The maximum number of concurrent large requests from unprivileged users, each of whom may have one."""
 UNREAD_S = 30.0
-"""How long an answer waits for others of the same user to be read; tools wait longer for it."""
+"""How long a reply waits for the same user to read earlier replies. It is shorter than the clients' timeout."""
 UNREAD_PAUSE_S = 0.05
 WAITING_EVENTS_MAX = 64
-"""With more in the controller's queue requests wait here, where users take turns."""
+"""The length of the core's event queue above which requests wait here, where users are served in turn."""
 LINES_MAX = 20
-"""Lines of the log about what one user asks for and does not get, of each kind within a minute."""
+"""The maximum number of log lines per minute, user and kind for rejected or failed requests."""
 
 
 class TooMuchUnread(CibError):
-    """The user has not read what was sent before."""
+    """Raised if too many replies are queued for a user because the user's client programs are not reading them."""
 
     rc = exit_codes.TRY_AGAIN
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class _Open:
-    """A request that the controller has to answer; it counts, and is written down, though its tool may be gone."""
+    """A client request that the controller has not answered yet.
+
+    It counts against quotas and is audited even if the client has disconnected.
+    """
 
     counted: str
-    what: audit.Deed
+    what: audit.RequestSummary
     lasting: bool
-    asker: Asker
+    asker: Requester
     client: ToolClient
 
 
 class ClientApi:
-    """All connections of tools.
+    """Serves the controller's API on all client connections.
 
-    `ask` hands a request to the controller, with the user, the program and the phrase that says who it is;
-    `divergences` reads what was set aside, `defect` is told of an exception that a request caused and that should not
-    be; its connection is ended. `note` writes to the log, `waiting` says how many events the controller has before it,
-    and `messaging` asks the messaging layer. `masked` is what remote machines and containers read.
+    The constructor takes several callbacks. `ask` passes a client request to the controller's state machine, and
+    `waiting` returns the length of the state machine's event queue. `divergences` lists the saved conflicting copies of
+    the CIB. `messaging` queries the status of the cluster stack. `defect` receives any unexpected exception that a
+    request causes. That client's connection is then closed.
+
+    Clients on remote nodes and in containers read from `masked`, a copy of the CIB with secrets masked.
     """
 
     def __init__(
         self,
         replica: LocalCib,
-        ask: Callable[[int, ClientRequest, str, Asker], None],
+        ask: Callable[[int, ClientRequest, str, Requester], None],
         divergences: Callable[[], Awaitable[tuple[Divergence, ...]]],
         defect: Callable[[Exception], None],
         note: Callable[[Note], None] = lambda _: None,
@@ -149,32 +156,32 @@ class ClientApi:
         self._note = note
         self._waiting = waiting
         self._connections_max = connections_max
-        self._reception = Reception(note, connections_max)
+        self._reception = ClientAcceptor(note, connections_max)
         self._clients: dict[int, ToolClient] = {}
         self._open: dict[tuple[int, int], _Open] = {}
-        """By client and number of the request."""
-        self._answering = FairTurns(1)
-        self._passing = FairTurns(1)
-        self._changing = FairTurns(CHANGES_MAX, of_one=CHANGES_OF_ONE_MAX)
-        self._large = FairTurns(LARGE_REQUESTS_MAX, of_one=1)
+        """The unanswered requests by client number and request ID."""
+        self._answering = FairSemaphore(1)
+        self._passing = FairSemaphore(1)
+        self._changing = FairSemaphore(CHANGES_MAX, of_one=CHANGES_OF_ONE_MAX)
+        self._large = FairSemaphore(LARGE_REQUESTS_MAX, of_one=1)
         self._large_max = limits_of(os.environ).configuration + MIB
         self._disks = DiskReader()
-        self._apart = QueryProcesses()
-        self._apart_turns = FairTurns(AT_ONCE, of_one=1, kept=1)
+        self._query_processes = QueryProcesses()
+        self._query_turns = FairSemaphore(AT_ONCE, of_one=1, kept=1)
         self._state: ClusterState | None = None
 
-    async def listen(self, path: Path) -> unix.Listener:
-        """Take connections on `path` from now on, until the server is closed."""
-        server = await unix.serve(path, self._connected)
-        server.let_wait(self._connections_max)
+    async def listen(self, path: Path) -> unix_sockets.Listener:
+        """Start accepting connections on the Unix socket at `path`."""
+        server = await unix_sockets.serve(path, self._connected)
+        server.set_backlog(self._connections_max)
         return server
 
     def answer(self, client: int, reply: ClientReply) -> None:
-        """Send the controller's answer; dropped when the client is gone."""
+        """Write the controller's reply to the audit log, and send it to the client if that is still connected."""
         opened = self._open.pop((client, reply.id), None)
         if opened is not None:
             opened.client.shares.answered(opened.counted)
-            self._tell(opened, reply)
+            self._audit(opened, reply)
         it = self._clients.get(client)
         if it is not None:
             it.outstanding.discard(reply.id)
@@ -183,39 +190,39 @@ class ClientApi:
                 reply = it.masked.private_values(reply)
             it.send(reply)
 
-    def _tell(self, opened: _Open, reply: ClientReply) -> None:
+    def _audit(self, opened: _Open, reply: ClientReply) -> None:
         note = audit.ended(opened.what, reply, opened.asker, self._node, lasting=opened.lasting)
         if note is not None and note.event == audit.CHANGED:
             self._note(note)
         elif note is not None:
-            self._reception.tell(opened.client, note, LINES_MAX)
+            self._reception.log_limited(opened.client, note, LINES_MAX)
 
     @property
     def _node(self) -> str:
         return self._state.node if self._state is not None else ""
 
     def state_changed(self, state: ClusterState) -> None:
-        """The controller's state is another now; subscribers are told."""
+        """Store a new cluster state and send it to the subscribers."""
         self._state = state
         for subscription in self._subscriptions():
             subscription.state_changed(state)
 
     def patched(self, patch: Callable[[], bytes], version: tuple[int, int, int]) -> None:
-        """The replica took a patch; it is made into XML only when somebody listens."""
+        """Send a CIB patch to the subscribers. It is serialised only if a subscriber needs it."""
         subscriptions = self._subscriptions()
         whole = cache(patch) if subscriptions else patch
         for subscription in subscriptions:
             subscription.patched(whole, version)
 
     def replaced(self) -> None:
-        """The replica has another document: subscribers get it whole."""
+        """Send the whole CIB to the subscribers after it was replaced."""
         for subscription in self._subscriptions():
             subscription.replaced()
 
     def _subscriptions(self) -> list[Subscription]:
         return [subscription for client in self._clients.values() for subscription in client.subscriptions]
 
-    async def _connected(self, accepted: unix.Connection) -> None:
+    async def _connected(self, accepted: unix_sockets.Connection) -> None:
         try:
             client = await self._reception.admit(accepted)
         except Exception as error:
@@ -225,7 +232,7 @@ class ClientApi:
             await self._serve(client)
 
     async def serve_machine(self, channel: MachineChannel) -> None:
-        """Answer a tool on a remote machine, until it is gone."""
+        """Serve a client on a remote node until it disconnects."""
         assert self._masked is not None
         client = await self._reception.admit_machine(channel, self._masked)
         if client is not None:
@@ -235,12 +242,12 @@ class ClientApi:
         self._clients[client.number] = client
         try:
             while (length := await client.connection.announced()) is not None:
-                if not await self._take_next(client, length):
+                if not await self._read_request(client, length):
                     break
                 await client.connection.drain()
-                await asyncio.sleep(0)  # whatever else this client has sent, others have their turn
+                await asyncio.sleep(0)  # Let other clients run even if this one has more requests.
         except Exception as error:
-            # One tool's request must not end the node's controller: three such deaths would get the node fenced.
+            # A client request must not crash the controller, because three crashes would get the node fenced.
             self._defect(error)
         finally:
             del self._clients[client.number]
@@ -249,15 +256,16 @@ class ClientApi:
                 subscription.end()
             client.connection.close()
 
-    async def _take_next(self, client: ToolClient, length: int) -> bool:
-        """Read and take the request that was announced; False when the connection is to end.
+    async def _read_request(self, client: ToolClient, length: int) -> bool:
+        """Read and handle a client request, whose `length` has already been read from the frame header. Return False if
+        the connection must be closed.
 
-        There is memory for one large request of each user: the next one is read when that was answered.
+        To limit memory use, a user's next large request is read only after the previous one has been answered.
         """
         trusted = client.seat.trusted
         longest = MAX_FRAME_BYTES if trusted else self._large_max
         if length > longest:
-            text = f"a request of {length} bytes is too long: at most {longest} are taken"
+            text = f"the request is too large: {length} bytes, but the limit is {longest}"
             await client.connection.refuse(exit_codes.PROTOCOL, text, patient=False)
             return False
         is_large = length > LARGE_BYTES and not trusted
@@ -279,30 +287,34 @@ class ClientApi:
         try:
             request = decode_request(payload)
         except MalformedClientMessage as error:
-            client.send(Failed(error.id, exit_codes.PROTOCOL, f"the request is not understood: {error}"))
+            client.send(Failed(error.id, exit_codes.PROTOCOL, f"invalid request: {error}"))
             return
         try:
             masked = client.masked
-            allowed = of_machine(request, client.machine, masked.original, client.bundle) if masked else request
+            allowed = (
+                authorise_remote_request(request, client.machine, masked.original, client.bundle) if masked else request
+            )
             if isinstance(allowed, Failed):
                 self._refused(client, request, allowed)
                 client.send(allowed)
             else:
-                await self._take(client, allowed)
+                await self._dispatch(client, allowed)
         except CibError as error:
             failed = Failed(request.id, error.rc, error.text, error.details)
             self._refused(client, request, failed)
             client.send(failed)
-        except NoRoom as error:
+        except QuotaExceeded as error:
             client.send(Failed(request.id, exit_codes.TRY_AGAIN, str(error)))
 
     def _refused(self, client: ToolClient, request: ClientRequest, failed: Failed) -> None:
-        what = audit.deed(request)
+        what = audit.summarise(request)
         note = audit.ended(what, failed, client.asker, self._node, lasting=False)
         if note is not None:
-            self._reception.tell(client, note, LINES_MAX if what.text else 1)  # Refused queries are often repeated.
+            self._reception.log_limited(
+                client, note, LINES_MAX if what.text else 1
+            )  # Refused queries are often repeated.
 
-    async def _take(self, client: ToolClient, request: ClientRequest) -> None:
+    async def _dispatch(self, client: ToolClient, request: ClientRequest) -> None:
         match request:
             case QueryCib():
                 await self._answer_query(client, request, await _acting(client, request.user))
@@ -317,7 +329,7 @@ class ClientApi:
             case FromBundle():
                 self._from_bundle(client, request)
             case UpdateAttribute(node="") if client.remote:
-                text = "this machine is no node of the cluster: say which one is meant"
+                text = "specify a node name: this machine is not a cluster node"
                 client.send(Failed(request.id, exit_codes.USAGE, text))
             case ApplyCib() | UpdateAttribute():
                 self._refuse_costly(request)
@@ -330,21 +342,24 @@ class ClientApi:
             case QueryPrivate():
                 await self._hand_over(client, request, request.user)
             case ChangeFiles():
-                await self._for_root(client, request, Deed.CHANGE_FILES, "change ha.cf and authkeys")
+                await self._for_root(client, request, Privilege.CHANGE_FILES, "change ha.cf and authkeys")
             case RunCommand() | ReadOutput() | LookAround():
-                await self._for_root(client, request, Deed.RUN_COMMANDS, "have nodes run something")
+                await self._for_root(client, request, Privilege.RUN_COMMANDS, "run commands on cluster nodes")
             case AskOutline():
                 client.send(Outline(request.id, "") if self._hides_from(client) else self._outline(request))
             case ReadIncidents() if self._hides_from(client):
-                self._refuse(client, request, "incidents are for those from whom the access lists hide nothing")
+                self._refuse(
+                    client, request, "permission denied: reading incidents requires read access to the whole CIB"
+                )
             case AskDisks():
                 client.send(Disks(request.id) if self._hides_from(client) else await self._disks.read(request.id))
             case AskMessaging():
                 status = await self._messaging()
-                silent = Failed(request.id, exit_codes.UNAVAILABLE, "the messaging layer does not answer")
+                silent = Failed(request.id, exit_codes.UNAVAILABLE, "the heartbeat daemon is not responding")
                 client.send(Messaging(request.id, status) if status is not None else silent)
             case (
                 CleanupResource()
+                | ReloadResource()
                 | ConfirmFenced()
                 | Fence()
                 | FenceHistory()
@@ -380,16 +395,18 @@ class ClientApi:
         client.send(Done(request.id))
 
     def _from_bundle(self, client: ToolClient, request: FromBundle) -> None:
-        """From here on it has the rights of that node; whose access lists held before, still hold."""
+        """Restrict the connection to a bundle node's permissions. The user's ACLs still apply."""
         assert self._masked is not None
         client.machine, client.masked = client.machine or self._node, self._masked
         client.bundle = client.bundle or request.node
 
-    async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Deed, words: str) -> None:
+    async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Privilege, words: str) -> None:
         if not client.remote and may(client.connection.who, deed):
             await self._hand_over(client, request)
         else:
-            self._refuse(client, request, f"only {those_who_may(deed)} may {words}, and on a node")
+            self._refuse(
+                client, request, f"only {describe_permitted_users(deed)} may {words}, and only from a cluster node"
+            )
 
     def _refuse(self, client: ToolClient, request: ClientRequest, text: str) -> None:
         failed = Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
@@ -397,7 +414,10 @@ class ClientApi:
         client.send(failed)
 
     async def _change(self, client: ToolClient, request: ApplyCib | UpdateAttribute) -> None:
-        """Of one user only a few changes are under way, so that others' need not wait for all of his."""
+        """Pass a client's change request to the controller.
+
+        Each user's concurrent changes are limited, so that no user can starve the others.
+        """
         if client.seat.trusted:
             await self._hand_over(client, request, request.user)
             return
@@ -407,7 +427,10 @@ class ClientApi:
                 await _next_answer(client)
 
     async def _try_writes(self, client: ToolClient, request: TryWrites) -> None:
-        """Answer a dry run. A large one runs in a separate process, like an expensive query."""
+        """Perform a dry run of a client's CIB writes and send the result.
+
+        A large dry run is performed in a separate process, so that it does not block the controller.
+        """
         if self._write_conditions is None:
             client.send(Failed(request.id, exit_codes.PROTOCOL, "this controller does not support dry runs"))
             return
@@ -416,11 +439,11 @@ class ClientApi:
         user = await _acting(client, request.user)
         if self._hides_from(client):
             # A user who may edit the ACLs could otherwise read hidden values without leaving a trace.
-            self._reception.tell(client, audit.tried(real, client.asker, self._node), LINES_MAX)
-        async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
+            self._reception.log_limited(client, audit.tried(real, client.asker, self._node), LINES_MAX)
+        async with self._query_turns.turn(client.seat.who, trusted=client.seat.trusted):
             await _until_read(client)
             job = dry_runs.DryRun(request, user, self._write_conditions())
-            client.send(dry_runs.answer(job) if job.is_small else await self._apart.dry_run(job))
+            client.send(dry_runs.answer(job) if job.is_small else await self._query_processes.dry_run(job))
 
     async def _answer_query(self, client: ToolClient, request: QueryCib, user: str) -> None:
         query, cib = _query_of(request), client.masked or self._replica
@@ -430,19 +453,22 @@ class ClientApi:
                 raise CostlyExpression(request.xpath)
             await self._send_content(client, request.id, lambda: cib.read(query, user))
         except CostlyExpression:
-            # That of the query, or of a permission.
-            async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
-                xml = await self._apart.answer(query, user, cib.read(Request("query"), ""))
+            # The expensive XPath is either in the query or in an ACL.
+            async with self._query_turns.turn(client.seat.who, trusted=client.seat.trusted):
+                xml = await self._query_processes.answer(query, user, cib.read(Request("query"), ""))
             await self._send_content(client, request.id, lambda: xml)
 
     async def _send_content(self, client: ToolClient, number: int, content: Callable[[], bytes]) -> None:
-        """Of large answers one is made in each turn of the event loop, however many clients ask for one; and none for
-        a user who has not read enough of the last ones."""
+        """Build a CIB query result and send it to the client.
+
+        If too many earlier replies are still queued for this user, wait until they have been read. At most one large
+        result is built per event loop iteration, so that the controller stays responsive.
+        """
         while True:
             await _until_read(client)
             async with self._answering.turn(client.seat.who):
                 if client.is_crowded:
-                    continue  # by those who had their turn before
+                    continue  # Earlier replies filled the user's buffer during the wait.
                 xml = content()
                 client.send(CibContent(number, xml))
                 if len(xml) >= LARGE_BYTES:
@@ -450,8 +476,7 @@ class ClientApi:
                 return
 
     def _refuse_costly(self, request: ApplyCib | QueryNode | UpdateAttribute) -> None:
-        """A node that carries it out does so in its event loop, and on the document as it is then. Raises
-        CostlyExpression."""
+        """Raise `CostlyExpression` if a request has an expensive XPath, which would block a node's event loop."""
         match request:
             case ApplyCib(requests=requests):
                 expressions = [one.xpath for one in requests]
@@ -464,26 +489,29 @@ class ClientApi:
                 raise CostlyExpression(expression)
 
     def _elements(self) -> int:
-        """At least as many as the CIB has."""
+        """Return an upper bound on the number of elements in the CIB."""
         return self._replica.read(Request("query"), "").count(b"<")
 
     async def _hand_over(self, client: ToolClient, request: ClientRequest, named: str = "") -> None:
-        """Give a request to the controller; `named`: the user for whom it is made, if that is another."""
+        """Pass a client's request to the controller's state machine.
+
+        A privileged client can act on behalf of another user, whose name is then given in `named`.
+        """
         user, asker = client.recorded_user, client.asker
         if named and not client.user and named != asker.user:
             user, asker = await subject_of(named) or named, dataclasses.replace(asker, acts_for=one_line(named))
         if len(client.outstanding) >= MAX_OUTSTANDING or request.id in client.outstanding:
-            text = f"this connection has {len(client.outstanding)} requests without an answer; wait for them first"
-            raise NoRoom(text)
+            text = f"this connection has {len(client.outstanding)} unanswered requests; wait for their replies"
+            raise QuotaExceeded(text)
         counted = client.shares.ask(client.seat)
-        what = audit.deed(request)
+        what = audit.summarise(request)
         client.outstanding.add(request.id)
         self._open[client.number, request.id] = _Open(counted, what, audit.is_lasting(request), asker, client)
         if (note := audit.begun(request, what, asker, self._node)) is not None:
             if isinstance(request, RunCommand):
-                self._note(note)  # each one: only root can ask for it
+                self._note(note)  # No rate limit, because only root can run commands.
             else:
-                self._reception.tell(client, note, LINES_MAX)
+                self._reception.log_limited(client, note, LINES_MAX)
         async with self._passing.turn(client.seat.who):
             while self._waiting() > WAITING_EVENTS_MAX:  # noqa: ASYNC110 - it changes with every turn of the loop
                 await asyncio.sleep(0)
@@ -496,7 +524,10 @@ class ClientApi:
 
 
 def _compiles(expression: str) -> bool:
-    """One that does not matches nothing, at once."""
+    """Return whether an XPath expression is syntactically valid.
+
+    An invalid expression matches nothing, so it never needs to be treated as an expensive query.
+    """
     try:
         finder(expression)
     except (SyntaxError, ValueError):
@@ -515,7 +546,10 @@ def _query_of(request: QueryCib) -> Request:
 
 
 async def _acting(client: ToolClient, named: str) -> str:
-    """Whose access lists hold for a request that names a user: who is limited can't act for another."""
+    """Return the user whose ACLs apply to a request.
+
+    `named` is the user that the request asks to act as, which is allowed only for a privileged client.
+    """
     return client.user or await subject_of(named)
 
 
@@ -525,7 +559,10 @@ async def _next_answer(client: ToolClient) -> None:
 
 
 async def _until_read(client: ToolClient) -> None:
-    """Before a long answer: wait until the user has read enough of others. Raises TooMuchUnread."""
+    """Wait until the replies queued for this client's user are within the quota again.
+
+    Raise `TooMuchUnread` if they are not read in time.
+    """
     end = asyncio.get_running_loop().time() + UNREAD_S
     while client.is_crowded:
         if asyncio.get_running_loop().time() > end:

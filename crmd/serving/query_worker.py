@@ -1,5 +1,4 @@
-"""`python -m crmd.serving.query_worker`: answers one query or dry run, in a process that can be ended
-(`query_process`)."""
+"""The worker process that answers one expensive query or dry run for `crmd.serving.xpath_query_process`."""
 
 from __future__ import annotations
 
@@ -8,13 +7,13 @@ import sys
 
 import msgspec
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
 from crmd.serving import dry_runs
-from ipc.ordinary import become_ordinary
+from ipc.system.process_priority import reset_priority
 
 NICENESS = 10
 DRY_RUN = "--dry-run"
@@ -22,7 +21,7 @@ DRY_RUN = "--dry-run"
 
 
 class Query(msgspec.Struct, frozen=True):
-    """What is asked of which document, and for whom (as `cib.access.lists.Subject` writes it)."""
+    """A query, the CIB to run it on, and the ACL subject (formatted by `cib.access.acls.Subject`)."""
 
     query: Request
     user: str
@@ -30,7 +29,7 @@ class Query(msgspec.Struct, frozen=True):
 
 
 class QueryResult(msgspec.Struct, frozen=True):
-    """What was found, or where `rc` is not 0 why nothing was."""
+    """The XML that a query matched, or an error if `rc` is not 0."""
 
     xml: bytes = b""
     rc: int = 0
@@ -39,7 +38,7 @@ class QueryResult(msgspec.Struct, frozen=True):
 
 
 def answer(question: Query) -> QueryResult:
-    """Carry the query out."""
+    """Run a query and return its result or error."""
     try:
         return QueryResult(read(Document.from_bytes(question.document), question.query, Subject.of(question.user)))
     except CibError as error:
@@ -47,8 +46,8 @@ def answer(question: Query) -> QueryResult:
 
 
 def main() -> None:
-    """Answer the question on standard input."""
-    become_ordinary()
+    """Read a CIB query or dry run from standard input, perform it, and write the result to standard output."""
+    reset_priority()
     os.nice(NICENESS)
     data = sys.stdin.buffer.read()
     result: msgspec.Struct
@@ -58,7 +57,7 @@ def main() -> None:
         result = answer(msgspec.msgpack.decode(data, type=Query))
     sys.stdout.buffer.write(msgspec.msgpack.encode(result))
     sys.stdout.buffer.flush()
-    os._exit(0)  # the document is given back with the process
+    os._exit(0)  # Skip freeing the document.
 
 
 if __name__ == "__main__":

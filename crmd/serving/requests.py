@@ -1,8 +1,8 @@
-"""What tools ask of the controller: answered here, written through the replica, or passed on to the DC.
+"""Routes client requests in the controller's core: answers them locally, writes the CIB, or forwards them to the DC.
 
-Each request is answered exactly once. What only the DC can do (clean up, fence, wait until idle) goes there and comes
-back; when the DC changes meanwhile, a request that may be repeated is sent to the next one. A fencing may not: who was
-DC then goes on with it and tells the outcome, or nobody does and the answer says so.
+Each request is answered exactly once. If the DC changes, repeatable requests are resent to the new one. A fencing
+request is never resent. The previous DC completes it and reports the result, or the client is told that the outcome is
+unknown.
 """
 
 from __future__ import annotations
@@ -12,16 +12,17 @@ from dataclasses import dataclass
 
 import msgspec
 
-from cib.access.lists import Subject, may_change_status
+from cib.access.acls import Subject, may_change_status
 from cib.configuration import known_node_id, voteless_nodes
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica_messages import Outcome
 from cib.requests import Request as CibRequest
 from crmd.dc.ha_cf_rollout import NOT_ALL
+from crmd.dc.service_reloads import NOT_SUPPORTED
 from crmd.events import ClientAsked, ToClient, ToExecutor
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import OpenOrders
 from crmd.messages import (
     ApplyCib,
     ChangeFiles,
@@ -42,28 +43,32 @@ from crmd.messages import (
     ReadIncidents,
     ReadMetadata,
     ReadOutput,
+    ReloadResource,
     RunCommand,
     UpdateAttribute,
     WaitIdle,
 )
 from crmd.outbox import Outbox, TellDc
-from crmd.peer_messages import DAMPENING, ERRANDS, FILES, Forward, ForwardAnswer
+from crmd.peer_messages import DAMPENING, ERRANDS, FILES, SERVICE_RELOADS, Forward, ForwardAnswer
 from crmd.recorded.cib_view import CibView
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 
-WAIT_TIMER = Timer(Whose.TOOLS, "wait")
+WAIT_TIMER = Timer(TimerOwner.TOOLS, "wait")
 METADATA_TIMEOUT_MS = 30_000
 NUMBER_BITS = 20
-"""Room for the requests of one incarnation, which is a time in milliseconds: a million in the first one."""
+"""The shift that turns the controller's start time in milliseconds into its first request number."""
 OPEN_MAX = 10_000
-"""Requests that may be open at the same time; one beyond is refused. Users have less (`crmd.serving.quotas`)."""
+"""The maximum number of unanswered requests. The quotas in `crmd.serving.client_quotas` are lower."""
 
 
 class ToolWrite(msgspec.Struct, frozen=True, tag=True):
-    """Effect: write the CIB for a tool, whose request has this number here."""
+    """Asks the controller to write to the CIB on behalf of a client.
+
+    It carries the number of the client's request, so that the result can be returned to that client.
+    """
 
     number: int
     requests: tuple[CibRequest, ...]
@@ -79,11 +84,11 @@ class _Open:
     user: str
     asker: str
     dc: str
-    """To whom it was passed on; empty while nobody can be asked."""
+    """The DC to which the request was forwarded, or empty if there was no DC."""
 
 
 class ToolRequests:
-    """Open requests of this node's tools."""
+    """Tracks the unanswered requests of this node's clients."""
 
     def __init__(
         self,
@@ -92,14 +97,17 @@ class ToolRequests:
         incarnation: int,
         cib: CibView,
         membership: KnownMembership,
-        open_orders: OpenOrders,
+        open_orders: ExecutorRequests,
         all_know: Callable[[str], bool],
         has_heard: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`incarnation` tells this controller from those before it on this node, `all_know` whether all members have
-        an ability, `has_heard` whether the DC has said that yet.
+        """Create the tracker of local clients' requests.
 
-        The numbers of requests begin with it: the DC may still answer what an earlier one passed on to it.
+        Request numbers start from `incarnation`, which is different each time the controller starts. A late reply from
+        the DC to a request from before a restart therefore cannot match a new request.
+
+        The callback `all_know` returns whether all members support a capability. The callback `has_heard` returns
+        whether the DC has reported the members' capabilities yet.
         """
         self._outbox = outbox
         self._me = me
@@ -110,23 +118,23 @@ class ToolRequests:
         self._has_heard = has_heard
         self._open: dict[int, _Open] = {}
         self._dc = ""
-        self._errands_due = False
+        self._node_tasks_due = False
         self._last = incarnation << NUMBER_BITS
         self._dampened: dict[int, Forward] = {}
-        """Changes of attributes that were answered, and that no DC has said to have written yet."""
+        """The dampened updates that were confirmed to their clients but that no DC has written yet."""
         self._metadata: dict[int, int] = {}
-        """By their number at lrmd: the requests for which an agent's meta-data is read."""
+        """The client request number of each pending meta-data call, by lrmd request number."""
 
     def next_number(self) -> int:
-        """A number that no other request of this node has."""
+        """Allocate a request number that is unique on this node."""
         self._last += 1
         return self._last
 
-    def asked(self, event: ClientAsked, now: Milliseconds) -> None:
-        """A tool asks."""
+    def submit(self, event: ClientAsked, now: Milliseconds) -> None:
+        """Handle a client's request locally, or forward it to the responsible node."""
         request, user = self._by_name(event.request), event.user
         if len(self._open) >= OPEN_MAX:
-            text = "too many requests are open, try again later"
+            text = "too many requests are pending, try again later"
             self._outbox.put(ToClient(event.client, Failed(request.id, exit_codes.TIMEOUT, text)))
             return
         number = self.next_number()
@@ -136,12 +144,15 @@ class ToolRequests:
                 self._outbox.put(ToolWrite(number, request.requests, user, event.program, request.force))
             case UpdateAttribute():
                 self._update_attribute(number, request, user, event.program)
-            case CleanupResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if not self._may(
-                user, request
+            case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if (
+                not self._may(user, request)
             ):
-                text = "the access lists do not let you change what the status says of this"
+                node = request.target if isinstance(request, Fence | ConfirmFenced) else request.node or "all nodes"
+                text = f"permission denied: this request requires write access to the status of {node} in the ACLs"
                 self._close(number, Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text))
-            case CleanupResource() | Fence() | ConfirmFenced():
+            case ReloadResource() if not self._all_know(SERVICE_RELOADS):
+                self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, NOT_SUPPORTED))
+            case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced():
                 self._outbox.put(TellDc(Forward(number, request, user, event.asker)))
             case ChangeFiles():
                 self._change_files(number, request, user, event.asker)
@@ -151,14 +162,19 @@ class ToolRequests:
             case QueryNode() | CheckFencing():
                 self._ask_node(number, request, user)
             case RunCommand() | ReadOutput() | LookAround() | ReadIncidents():
-                self._send_errand(number, request, event.asker)
+                self._send_node_task(number, request, event.asker)
             case ReadMetadata():
                 self._read_metadata(number, request)
             case _:
-                self._close(number, Failed(request.id, exit_codes.PROTOCOL, "this request is answered elsewhere"))
+                self._close(
+                    number,
+                    Failed(
+                        request.id, exit_codes.PROTOCOL, "internal error: the request was routed to the wrong component"
+                    ),
+                )
 
     def _by_name(self, request: ClientRequest) -> ClientRequest:
-        """People and scripts may call a node by its id."""
+        """Return the request with any node ID replaced by the node's name."""
         match request:
             case (
                 UpdateAttribute(node=node) | CleanupResource(node=node) | QueryNode(node=node) | CheckFencing(node=node)
@@ -168,17 +184,21 @@ class ToolRequests:
                 return msgspec.structs.replace(request, target=self._cib.name_of(target))
         return request
 
-    def _may(self, user: str, request: CleanupResource | Fence | ConfirmFenced | CheckFencing) -> bool:
-        """Whether the user may write what will be recorded; to test a device keeps it busy, which is for the same."""
+    def _may(self, user: str, request: CleanupResource | ReloadResource | Fence | ConfirmFenced | CheckFencing) -> bool:
+        """Return whether ACLs allow the user to request a cleanup, a fencing, a fencing confirmation or a fence device
+        test.
+
+        Each requires write access to the CIB status of the affected node or resource.
+        """
         document, subject = self._cib.document, Subject.of(user)
         if isinstance(request, CheckFencing):
             return may_change_status(document, subject, request.node)
-        if isinstance(request, CleanupResource):
+        if isinstance(request, CleanupResource | ReloadResource):
             return may_change_status(document, subject, request.node, request.resource)
         return may_change_status(document, subject, request.target)
 
     def read(self, number: int, request: QueryNode, user: str) -> ForwardAnswer:
-        """A tool at another node wants to know what the CIB of this one says."""
+        """Answer a query of the local CIB for a client on another node."""
         try:
             return ForwardAnswer(number, CibContent(0, read(self._cib.document, request.request, Subject.of(user))))
         except CibError as error:
@@ -186,46 +206,61 @@ class ToolRequests:
 
     def _ask_node(self, number: int, request: QueryNode | CheckFencing, user: str) -> None:
         if request.node in self._membership.names:
-            self._outbox.say(request.node, Forward(number, request, user))
+            self._outbox.send(request.node, Forward(number, request, user))
         else:
-            text = f"{request.node} is no member of the cluster now"
+            text = f"{request.node} is not currently a cluster member"
             self._close(number, Failed(request.id, exit_codes.NO_HOST, text))
 
-    def _send_errand(self, number: int, request: Errand, asker: str) -> None:
+    def _send_node_task(self, number: int, request: Errand, asker: str) -> None:
         if request.node not in self._membership.names:
             self._close(
-                number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is no member of the cluster now")
+                number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is not currently a cluster member")
             )
         elif request.node != self._me and not self._all_know(ERRANDS):
-            text = "not all members have joined, or are of a version that can do it"
+            text = (
+                "running a task on another node requires all members to have joined and to run a version "
+                "that supports it"
+            )
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
         else:
-            self._outbox.say(request.node, Forward(number, request, "", asker))
+            self._outbox.send(request.node, Forward(number, request, "", asker))
 
-    def _send_errand_again(self, number: int, request: Errand, asker: str) -> None:
-        """Its answer may be lost with the view. A command is not run again: it is asked what came of it."""
+    def _resend_node_task(self, number: int, request: Errand, asker: str) -> None:
+        """Resend a request for work on another node, because its reply may have been lost.
+
+        If the request was to run a command, ask only for the result, so that the command does not run twice.
+        """
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
         if request.node in self._membership.names and (request.node == self._me or self._all_know(ERRANDS)):
-            self._outbox.say(request.node, Forward(number, request, "", asker))
+            self._outbox.send(request.node, Forward(number, request, "", asker))
         else:
             text = f"the membership changed before {request.node} answered"
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
-    def go_on(self) -> None:
-        """Ask again for errands once it is known what the members of a new term can do."""
-        if self._errands_due and self._dc and self._has_heard():
-            self._errands_due = False
+    def advance(self) -> None:
+        """Resend the unanswered requests to run a command or inspection on another node after the DC has changed.
+
+        They are held back until the new DC has reported which features the members support.
+        """
+        if self._node_tasks_due and self._dc and self._has_heard():
+            self._node_tasks_due = False
             for number, entry in list(self._open.items()):
                 if isinstance(entry.request, Errand):
-                    self._send_errand_again(number, entry.request, entry.asker)
+                    self._resend_node_task(number, entry.request, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
-        """The halves of a cluster that fell apart must not go on with keys of their own."""
+        """Forward a client's change of ha.cf or authkeys to the DC.
+
+        The change requires quorum, so that two partitions cannot end up with different authentication keys.
+        """
         if not self._all_know(FILES):
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, *NOT_ALL))
         elif not (self._membership.quorum.config_writes or request.force or request.trial):
-            text = "this partition has no quorum: the other nodes may go on with the files as they are"
+            text = (
+                "cannot change ha.cf or authkeys: this partition has no quorum, and the other nodes would "
+                "keep the old files"
+            )
             self._close(number, Failed(request.id, exit_codes.QUORUM, text))
         else:
             self._open[number].dc = self._dc
@@ -235,10 +270,11 @@ class ToolRequests:
         node, permanent = request.node or self._me, request.lifetime == "forever"
         is_left_over = request.value is None and not permanent and request.name in self._cib.transient(node)
         if not self.is_node(node) and not is_left_over:
-            # An entry for a mistyped name would have a vote, and be fenced; `terminate` for one would fence nobody.
+            # A mistyped name would create a node that has a vote and gets fenced, and `terminate` would miss its
+            # target.
             self._close(number, Failed(request.id, exit_codes.NO_SUCH, f"node '{node}' is not known"))
             return
-        # The DC has to hear of what overtakes a value that waits there, or it would write that one afterwards.
+        # The DC must learn of an update that overtakes a dampened value, or it would write the old value afterwards.
         if (request.dampen_ms or self._waits(node, request.name)) and self._may_wait(request, user):
             passed = msgspec.structs.replace(request, node=node, private=False)
             forward = self._dampened[number] = Forward(number, passed, user)
@@ -255,14 +291,18 @@ class ToolRequests:
             self._close(number, Done(request.id, changed=False))
 
     def is_node(self, name: str) -> bool:
-        """Whether there is a node of this name, be it a member that the CIB does not have yet."""
+        """Return whether a node exists, including a member that is not in the CIB yet."""
         document = self._cib.document
         if name == self._me or name in self._membership.names:
             return True
         return known_node_id(document, name) is not None or name in voteless_nodes(document)
 
     def waiting_attributes(self) -> list[tuple[str, str, str]]:
-        """Node, name and latest value of what tools have set here with a delay that is not over; empty: deleted."""
+        """Return (node, name, value) for each attribute update from a local client that is still waiting for its
+        dampening delay.
+
+        Only the latest value of each attribute is returned, and an empty value means deletion.
+        """
         requests = (forward.request for forward in self._dampened.values())
         latest = {(each.node, each.name): each.value or "" for each in requests if isinstance(each, UpdateAttribute)}
         return [(node, name, value) for (node, name), value in latest.items()]
@@ -272,8 +312,10 @@ class ToolRequests:
         return any(isinstance(each, UpdateAttribute) and (each.node, each.name) == (node, name) for each in waiting)
 
     def _may_wait(self, request: UpdateAttribute, user: str) -> bool:
-        """Whether the DC may write a change later: one that counts from what is there, or that access lists concern,
-        is written at once."""
+        """Return whether a node attribute update may be delayed by dampening.
+
+        The result is False for an increment, and for an update that needs an ACL check.
+        """
         counts = request.value is not None and (request.value.endswith("++") or "+=" in request.value)
         allowed = may_change_status(self._cib.document, Subject.of(user), request.node or self._me)
         return request.lifetime == "reboot" and not counts and allowed and self._all_know(DAMPENING)
@@ -283,7 +325,7 @@ class ToolRequests:
         if len(parts) == 2:
             parts.insert(1, "")
         if len(parts) != 3 or not all((parts[0], parts[2])):
-            text = f"'{request.agent}' is no agent: expected class:type or class:provider:type"
+            text = f"invalid agent name '{request.agent}': expected class:type or class:provider:type"
             self._close(number, Failed(request.id, 70, text))
             return
         run = self._open_orders.next_request()
@@ -292,7 +334,7 @@ class ToolRequests:
         self._outbox.put(ToExecutor(RunOnce(run, agent, "meta-data", METADATA_TIMEOUT_MS)))
 
     def ran(self, answer: Ran) -> None:
-        """An agent's meta-data is here."""
+        """Reply to a meta-data request with the agent's output."""
         number = self._metadata.pop(answer.request, None)
         entry = self._open.get(number) if number is not None else None
         if number is None or entry is None:
@@ -300,18 +342,18 @@ class ToolRequests:
         if answer.exit_code == 0 and answer.status is OperationStatus.DONE:
             self._close(number, Metadata(entry.request.id, answer.output.encode()))
             return
-        text = f"the agent has no meta-data (exit code {answer.exit_code})"
+        text = f"cannot read the agent's meta-data (exit code {answer.exit_code})"
         self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text, (answer.errors,)))
 
     def executor_gone(self) -> None:
-        """lrmd died: what it was running for tools will not be answered."""
+        """Fail the pending meta-data requests, because lrmd has died."""
         for number in list(self._metadata.values()):
             entry = self._open[number]
             self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, "the executor died"))
         self._metadata.clear()
 
     def written(self, number: int, outcome: Outcome) -> None:
-        """The replica carried a tool's write out, or refused it."""
+        """Reply to a client whose CIB write was applied or rejected."""
         entry = self._open.get(number)
         if entry is None:
             return
@@ -324,30 +366,37 @@ class ToolRequests:
         else:
             self._close(number, Done(entry.request.id))
 
-    def answered(self, answer: ForwardAnswer) -> None:
-        """The DC, or another node, answered."""
+    def on_reply(self, answer: ForwardAnswer) -> None:
+        """Pass the reply to a forwarded request on to its client."""
         dampened = self._dampened.pop(answer.number, None)
         entry = self._open.get(answer.number)
         if entry is not None and dampened is None:
             self._close(answer.number, msgspec.structs.replace(answer.reply, id=entry.request.id))
 
     def controller_away(self, node: str) -> None:
-        """A member's controller ended, and with it the fencing that it was asked for as DC."""
+        """Fail the fencing requests, commands and inspections that were sent to a node whose controller has exited."""
         for number, entry in list(self._open.items()):
             if isinstance(entry.request, Fence) and entry.dc == node:
-                text = "the controller that did it has ended; whether the node was fenced is in the fencing history"
+                text = (
+                    "the DC's controller exited during the fencing; run \"stonith_admin --history '*'\" to "
+                    "see whether it succeeded"
+                )
                 self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text))
             elif isinstance(entry.request, Errand) and entry.request.node == node:
-                text = f"the controller of {node} ended before it answered"
+                text = f"the controller on {node} exited before it answered"
                 self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
 
     def no_dc(self) -> None:
-        """Until another one is there, nothing can be passed on."""
+        """Record that there is no DC to forward requests to."""
         self._dc = ""
 
     def new_dc(self, dc: str) -> None:
-        """Another DC, or another term of the same: what the last one did not answer goes to it."""
-        self._dc, self._errands_due = dc, True
+        """Handle the election of a new DC.
+
+        Resend the unanswered client requests that can be repeated automatically. Fail the other requests whose reply
+        may have been lost, so that the client can try again.
+        """
+        self._dc, self._node_tasks_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):
             self.controller_away(name)
         for forward in self._dampened.values():
@@ -358,19 +407,24 @@ class ToolRequests:
                     text = f"the membership changed before {node} answered; try again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
                 case ChangeFiles():
-                    text = "the DC changed before all members had answered; enter it again, which does no harm"
+                    text = "the DC changed before all members had answered; it is safe to run the command again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
+                case ReloadResource():
+                    text = "the membership or the DC changed, so it is unknown whether the service was reloaded"
+                    self._close(number, Failed(entry.request.id, exit_codes.ERROR, text))
                 case Fence() if entry.dc:
-                    pass  # who was DC then goes on with it, and tells the outcome
+                    pass  # The previous DC completes the fencing and reports the result.
                 case Fence() | CleanupResource() | ConfirmFenced() | WaitIdle():
                     entry.dc = dc
                     self._outbox.put(TellDc(Forward(number, entry.request, entry.user, entry.asker)))
 
     def expired(self, number: int) -> None:
-        """WAIT_TIMER fired: a tool waited long enough."""
+        """Fail a `WaitIdle` request that has timed out."""
         entry = self._open.get(number)
         if entry is not None:
-            self._close(number, Failed(entry.request.id, exit_codes.TIMEOUT, "the cluster was not idle in time"))
+            self._close(
+                number, Failed(entry.request.id, exit_codes.TIMEOUT, "timed out waiting for the cluster to become idle")
+            )
 
     def _close(self, number: int, reply: ClientReply) -> None:
         entry = self._open.pop(number)

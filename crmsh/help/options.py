@@ -1,54 +1,59 @@
-"""What `help` says of an option: of the cluster, of resources and of operations, from the cluster's own list."""
+"""Help pages for cluster properties, meta attributes and operation attributes, generated from the catalogue."""
 
 from __future__ import annotations
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
-from cib.catalogue.problems import any_of
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
-from cib.catalogue.setting import Setting
+from cib.catalogue.value_checks import any_of
 
 _VALUES = {
     "boolean": "true or false",
     "duration": "a duration: 30s, 5min, 1h (a bare number is seconds)",
     "timeout": "a duration: 30s, 5min, 1h (a bare number is seconds)",
-    "score": "a score: a whole number, INFINITY or -INFINITY",
-    "integer": "a whole number",
-    "nonnegative_integer": "a whole number, 0 or more",
-    "port": "the number of a port",
+    "score": "a score: an integer, INFINITY or -INFINITY",
+    "integer": "an integer",
+    "nonnegative_integer": "an integer, 0 or greater",
+    "port": "a port number",
     "percentage": "a percentage, such as 80%",
     "time_of_day": "a time such as 04:00, or never",
 }
 _PLACES = (
-    ("an option of the cluster", CLUSTER_OPTIONS, ("crm configure property {}=VALUE",)),
+    ("a cluster property", CLUSTER_OPTIONS, ("crm configure property {}=VALUE",)),
     (
-        "a meta attribute of resources",
+        "a resource meta attribute",
         (*RESOURCE_META, *CLONE_META, *GROUP_META, *DEVICE_META),
         ("crm resource meta RSC set {} VALUE", "crm configure rsc_defaults {}=VALUE"),
     ),
     (
-        "an attribute of operations",
+        "an operation attribute",
         tuple(each for each in OPERATION_ATTRIBUTES if each.name not in NO_DEFAULTS),
-        ("crm configure primitive … op monitor interval=10s {}=VALUE", "crm configure op_defaults {}=VALUE"),
+        ("crm configure primitive RSC AGENT op monitor interval=10s {}=VALUE", "crm configure op_defaults {}=VALUE"),
     ),
     (
-        "an attribute of operations",
+        "an operation attribute",
         tuple(each for each in OPERATION_ATTRIBUTES if each.name in NO_DEFAULTS),
-        ("crm configure primitive … op monitor … {}=VALUE",),
+        ("crm configure primitive RSC AGENT op monitor {}=VALUE",),
     ),
 )
 
 
 def option_names() -> list[str]:
-    """All that have a page."""
+    """Return the names of all options that have a help page."""
     names = (name for _, settings, _ in _PLACES for each in settings if not each.private for name in each.names)
     return list(dict.fromkeys(names))
 
 
+def option_summaries() -> dict[str, str]:
+    """Return the one-line description of each option, keyed by its current name."""
+    return {each.name: each.short for _, settings, _ in _PLACES for each in settings if not each.private}
+
+
 def option_page(name: str) -> str:
-    """What an option does, what it can be, and how it is set; empty where there is none of that name."""
+    """Return the help page of an option, or "" if there is no such option."""
     found = [
-        _about(setting, name, what, ways)
+        _describe(setting, name, what, ways)
         for what, settings, ways in _PLACES
         for setting in settings
         if name in setting.names and not setting.private
@@ -56,13 +61,13 @@ def option_page(name: str) -> str:
     return "\n".join(found)
 
 
-def _about(setting: Setting, name: str, what: str, ways: tuple[str, ...]) -> str:
+def _describe(setting: Setting, name: str, what: str, ways: tuple[str, ...]) -> str:
     lines = [f"{name}: {what}", "", f"{setting.short[:1].upper()}{setting.short[1:]}."]
     lines += [setting.more] if setting.more else []
     lines += ["", f"Value: {any_of(setting.words) if setting.words else _VALUES.get(setting.kind, 'text')}"]
     lines += [f"Default: {setting.default}"] if setting.default else []
     others = [other for other in setting.names if other != name]
     lines += [f"Also called: {', '.join(others)}"] if others else []
-    lines += ["", "The cluster writes it itself."] if setting.generated else ["", "Set it:"]
-    lines += [] if setting.generated else [f"    {way.replace('{}', name)}" for way in ways]
+    lines += ["", "The cluster sets this value automatically."] if setting.generated else ["", "Syntax:"]
+    lines += [] if setting.generated else [f"  {way.replace('{}', name)}" for way in ways]
     return "\n".join(lines) + "\n"

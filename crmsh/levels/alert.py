@@ -1,22 +1,41 @@
-"""The alert level: trying out who is told of what happens in the cluster."""
+"""The `alert` level, which tests alert agents."""
 
 from __future__ import annotations
 
 import os
 from datetime import datetime
 
+from msgspec import Struct
+
+from crmd.alerts.agent_runner import AlertRun, run, user
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
 from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind, example_event
-from crmd.alerts.running import AlertRun, run, user
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from ipc.directories import NodeDirectories
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from ipc.files.node_directories import NodeDirectories
 from lrmd.agent_environment import base_environment
-from manage.ground.errors import did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
+
+
+class AlertDelivery(Struct, frozen=True):
+    """One run of an alert agent."""
+
+    path: str
+    recipient: str
+    problem: str
+    """Empty if the agent succeeded."""
+    took_ms: int
+    output: str
+
+
+class AlertDeliveries(Struct, frozen=True):
+    """The runs of an alert agent, one for each recipient."""
+
+    deliveries: list[AlertDelivery]
 
 
 def test(session: ShellSession, arguments: list[str]) -> None:
-    """Run an alert here with an event that did not happen, once for each recipient."""
+    """Run an alert agent on this node with a sample event, once for each recipient."""
     known = alerts(session.backend.parsed())
     chosen = [alert for alert in known if alert.id == arguments[0]]
     if not chosen:
@@ -25,33 +44,36 @@ def test(session: ShellSession, arguments: list[str]) -> None:
     given = arguments[1] if len(arguments) > 1 else ""
     kind = next((each for each in KINDS if given == each or (not given and each in chosen[0].kinds)), None)
     if kind is None:
-        raise CommandError(f"'{given}' is no kind of event: expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
+        raise CommandError(f"unknown event type '{given}': expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
     event = example_event(kind, os.uname().nodename)
     if not chosen[0].wants(event) and kind not in chosen[0].kinds:
-        session.warning(f"the cluster does not tell '{chosen[0].id}' of {kind} events: {_why_not(chosen[0], kind)}")
-    failed = [alert for number, alert in enumerate(chosen, 1) if not _told(session, alert, event, number)]
+        session.warning(
+            f"the cluster does not send {kind} events to '{chosen[0].id}': {_exclusion_reason(chosen[0], kind)}"
+        )
+    failed = [alert for number, alert in enumerate(chosen, 1) if not _deliver(session, alert, event, number)]
     if failed:
         raise CommandError(f"{len(failed)} of {len(chosen)} runs of '{chosen[0].id}' failed")
 
 
-def _why_not(alert: AlertTarget, kind: Kind) -> str:
+def _exclusion_reason(alert: AlertTarget, kind: Kind) -> str:
     if kind in OWN_KINDS:
-        return f"that takes the meta attribute {OWN_KINDS[kind]}=true"
-    if alert.kinds.issubset(OWN_KINDS):  # a select always leaves it one of Pacemaker's
+        return f"they require the meta attribute {OWN_KINDS[kind]}=true"
+    if alert.kinds.issubset(OWN_KINDS):  # a select clause always includes one of Pacemaker's event types
         only = " or ".join(f"{name}=only" for own, name in OWN_KINDS.items() if own in alert.kinds)
-        return f"its meta attribute {only} leaves them out"
-    return "its select leaves them out"
+        return f"its meta attribute {only} excludes them"
+    return "its select clause excludes them"
 
 
-def _told(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:
+def _deliver(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:
     directories = NodeDirectories.from_environment()
     environment = base_environment(os.environ, directories, directories.run / "commands")
     told = variables(alert, event, number, datetime.now().astimezone())
     ended = run(AlertRun(number, alert.id, alert.path, alert.timeout_ms, environment | told))
     whom = f" for {alert.recipient}" if alert.recipient else ""
     rights = f", run as {user()}" if user() else ""
-    session.out(f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms")
-    session.out(ended.output)
+    text = f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms\n{ended.output}"
+    delivery = AlertDelivery(alert.path, alert.recipient, ended.problem, ended.took_ms, ended.output)
+    session.report(AlertDeliveries([delivery]), text, append=True)
     return not ended.problem
 
 
@@ -63,9 +85,9 @@ def _complete(session: ShellSession, before: list[str], text: str) -> list[Compl
 
 LEVEL = Level(
     name="alert",
-    summary="programs that are told what happens",
+    summary="test alert agents",
     commands=commands(
-        Command("test", test, f"test ID [{'|'.join(KINDS)}]", "run an alert here with an example of an event",
+        Command("test", test, f"test ID [{'|'.join(KINDS)}]", "run an alert agent on this node with a sample event",
                 minimum=1, maximum=2, complete=_complete, example="test mail fencing"),
     ),
 )  # fmt: skip

@@ -1,14 +1,14 @@
-"""The assist level below configure: what takes several changes that are easily got wrong."""
+"""The `assist` level: helpers for configuration changes that take several steps."""
 
 from __future__ import annotations
 
 from crmsh.levels import configure
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
-from manage.configuration.assisting import make_template, make_weak_bond
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
+from manage.configuration.assist_commands import make_template, make_weak_bond
 
 
 def template(session: ShellSession, arguments: list[str]) -> None:
-    """Make a template out of primitives."""
+    """Create a resource template from the settings that the primitives share."""
     session.info(f"template created: {make_template(session.copy, arguments)}")
 
 
@@ -16,24 +16,27 @@ def weak_bond(session: ShellSession, arguments: list[str]) -> None:
     """Place resources together without making them depend on each other."""
     made = make_weak_bond(session.copy, arguments, lambda question: session.confirm(question, True))
     if made is None:
-        raise CommandError("nothing was made")
-    session.info(f"colocation {made[0]} and dummy resource {made[1]} were made")
+        raise CommandError("nothing was created")
+    session.info(f"created colocation {made[0]} and dummy resource {made[1]}")
 
 
 def leave(session: ShellSession) -> None:
-    """Write the changes; below configure they are left to what follows there."""
+    """Commit pending changes on leaving the `assist` level.
+
+    If the level was entered from `configure`, leave the commit to that level.
+    """
     if all(level.name != "configure" for level in session.path):
         configure.leave(session)
 
 
 LEVEL = Level(
     name="assist",
-    summary="several changes at once that are easily got wrong",
+    summary="helpers for multi-step configuration changes",
     commands=commands(
-        Command("template", template, "template PRIMITIVE…", "make a template of what primitives have in common",
+        Command("template", template, "template PRIMITIVE…", "move the common settings of primitives into a template",
                 minimum=1, arguments=("primitive",), repeat=True, example="template web1 web2"),
         Command("weak-bond", weak_bond, "weak-bond RSC RSC…",
-                "place resources together, without one stopping when another fails", aliases=("weak_bond",), minimum=2,
+                "colocate resources without making them depend on each other", aliases=("weak_bond",), minimum=2,
                 arguments=("resource",), repeat=True, example="weak-bond web cache"),
     ),
     on_leave=leave,

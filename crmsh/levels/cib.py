@@ -1,4 +1,4 @@
-"""The cib level: shadow copies of the configuration."""
+"""The `cib` level, which manages shadow CIBs."""
 
 from __future__ import annotations
 
@@ -6,30 +6,46 @@ import secrets
 from datetime import UTC, datetime
 from pathlib import Path
 
-from cib.disk.archive_listing import archived
+from msgspec import Struct
+
+from cib.disk.archived_versions import ArchivedCib, archived
 from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import Element, children, clone, parse_xml, to_line
-from cib.typed.initial import empty_document
+from cib.typed_views.empty_cib import empty_document
 from crmd.client import ClientError
-from crmsh.caller.opening import file_backend, live_backend, open_backend
-from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shadow_path
-from crmsh.levels.dry_run import trial_of
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
-from crmsh.levels.immediate_changes import FORCE_WORDS
+from crmd.messages import Divergence
+from crmsh.invocation.cib_selection import file_backend, live_backend, open_backend
+from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_names, shadow_path
+from crmsh.levels.autocommit import FORCE_WORDS
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.dry_run import dry_run_backend_for
+from crmsh.levels.json_documents import Diff, Names
 from crmsh.shell.dry_run_backend import DryRunBackend
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from ipc.whole_files import read_whole
-from manage.backend import Backend, BackendError
-from manage.comparison import configuration_differences
-from manage.configuration.removed_while_running import fate_of, let_go
-from manage.ground.errors import did_you_mean
-from manage.ground.packing import read_file
+from ipc.files.atomic_write import read_whole
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integer_parsing import is_number
+from manage.cib_backend import Backend, BackendError
+from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
+from manage.text_diff import configuration_differences
 
 LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10
-"""Earlier versions that are listed when no number is asked for."""
+"""The default number of archived configurations to list."""
+
+
+class ConflictingCopies(Struct, frozen=True):
+    """This node's conflicting copies of the configuration."""
+
+    divergences: tuple[Divergence, ...]
+
+
+class Archives(Struct, frozen=True):
+    """This node's archived configurations, newest first."""
+
+    archives: list[ArchivedCib]
 
 
 def _existing(session: ShellSession, name: str) -> Path:
@@ -39,15 +55,18 @@ def _existing(session: ShellSession, name: str) -> Path:
     return path
 
 
-def _to_be_lost(session: ShellSession, name: str) -> Path:
-    """The file of a copy that is to be removed or written over."""
+def _path_to_overwrite(session: ShellSession, name: str) -> Path:
+    """Return the path of a shadow CIB that is about to be deleted or overwritten.
+
+    In a dry run, reject any shadow CIB other than the session's own temporary copies.
+    """
     if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
-        raise CommandError(f"--dry-run: the shadow CIB '{name}' stays as it is")
+        raise CommandError(f"--dry-run: the shadow CIB '{name}' was not changed")
     return _existing(session, name)
 
 
 def _active() -> Backend:
-    """What copies are made of and committed to."""
+    """Return the CIB that shadow CIBs are copied from and committed to."""
     return open_backend(LIVE)
 
 
@@ -58,13 +77,13 @@ def _switch(session: ShellSession, name: str) -> None:
 
 
 def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
-    """Let a copy hold a document, and use it. `is_own`: it is for this session alone."""
+    """Write a shadow CIB and switch to it. With `is_own`, it is deleted when the session ends."""
     if not name or name == LIVE or "/" in name:
-        raise CommandError(f"'{name}' can't be the name of a shadow CIB: expected one without '/', and not '{LIVE}'")
+        raise CommandError(f"invalid shadow CIB name '{name}': it must not be empty, contain '/' or be '{LIVE}'")
     try:
         make_shadow_directory()
     except OSError as error:
-        raise CommandError(f"cannot make {shadow_path(name).parent}: {error.strerror}") from None
+        raise CommandError(f"cannot create {shadow_path(name).parent}: {error.strerror}") from None
     if is_own or session.dry_run:
         session.own_shadows.setdefault(name, f"{name}-{secrets.token_hex(4)}")
     file_backend(str(shadow_path(session.own_shadows.get(name, name)))).write(data)
@@ -73,10 +92,14 @@ def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False
 
 
 def new(session: ShellSession, arguments: list[str]) -> None:
-    """Make a shadow copy and use it. One without a name ends with the session, unless this is its only command."""
+    """Create a shadow CIB and switch to it.
+
+    If no name is given, the shadow CIB is temporary and is deleted when crm exits. However, a one-shot `crm cib new`
+    keeps it.
+    """
     words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
     if len(words) > 1:
-        raise CommandError(f"new: '{words[1]}' is too much: expected one name, force, empty")
+        raise CommandError(f"new: unexpected argument '{words[1]}': expected one name, 'force' or 'empty'")
     name, is_own = words[0] if words else UNNAMED, not words and not session.is_single
     force = session.force or any(word in FORCE_WORDS for word in arguments)
     if not is_own and shadow_path(session.own_shadows.get(name, name)).exists() and not force:
@@ -87,7 +110,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
 
 
 def use(session: ShellSession, arguments: list[str]) -> None:
-    """Work on a shadow copy, or on the live CIB."""
+    """Switch to a shadow CIB or to the live CIB."""
     name = arguments[0] if arguments else LIVE
     if name != LIVE:
         _existing(session, name)
@@ -96,22 +119,23 @@ def use(session: ShellSession, arguments: list[str]) -> None:
 
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
-    """The shadow copies."""
-    session.out("\n".join(shadow_names()))
+    """List the shadow CIBs."""
+    names = shadow_names()
+    session.report(Names(names), "\n".join(names))
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
     """Remove shadow copies."""
     for name in arguments:
         if session.backend.name == session.own_shadows.get(name, name):
-            raise CommandError(f"'{name}' is in use: 'cib use live' first")
-        _to_be_lost(session, name).unlink()
+            raise CommandError(f"'{name}' is in use: run 'cib use live' first")
+        _path_to_overwrite(session, name).unlink()
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
     name = arguments[0] if arguments else session.backend.name
-    file_backend(str(_to_be_lost(session, name))).write(_active().read())
+    file_backend(str(_path_to_overwrite(session, name))).write(_active().read())
     if session.dry_runs.pop(session.own_shadows.get(name, name), None) is session.backend:
         _switch(session, name)
     session.drop_copy()
@@ -125,8 +149,8 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     configuration = next((child for child in children(root) if child.tag == "configuration"), None)
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
-    live = trial_of(session, _active()) if session.dry_run else _active()
-    if not _lets_go(session, parse_xml(live.read()), configuration):
+    live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
+    if not _confirm_removed_resources(session, parse_xml(live.read()), configuration):
         raise CommandError(f"'{name}' was not written")
     request = Request(op="replace", section="configuration", xml=to_line(configuration).encode())
     try:
@@ -134,18 +158,21 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     except BackendError as error:
         raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
     if isinstance(live, DryRunBackend):
-        session.out("\n".join(live.lines()))
+        session.report(*live.take_report())
         return
     session.info(f"committed '{name}' shadow CIB to the cluster")
 
 
-def _lets_go(session: ShellSession, cib: Element, configuration: Element) -> bool:
-    """Whether what runs by the live `cib`, and is not in the configuration, may be left out. It uses `cib` up."""
-    if not (names := let_go(cib, configuration)):
+def _confirm_removed_resources(session: ShellSession, cib: Element, configuration: Element) -> bool:
+    """Ask for confirmation if the new `configuration` would delete running resources, and return whether to commit.
+
+    This modifies `cib`.
+    """
+    if not (names := removed_running_primitives(cib, configuration)):
         return True
     cib.replace(next(cib.iterfind("configuration")), clone(configuration))
-    fate = fate_of(names, Document(cib))
-    # a script went through a shadow copy to have it so
+    fate = predict_removal(names, Document(cib))
+    # Default to yes: a script that prepared a shadow CIB intends the change.
     agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
     if agreed and fate.of_those_left:
         session.warning(fate.of_those_left)
@@ -153,50 +180,62 @@ def _lets_go(session: ShellSession, cib: Element, configuration: Element) -> boo
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
-    """What differs between the shadow copy in use and the live CIB."""
+    """Show the differences between the current shadow CIB and the live CIB."""
     names = ("live", session.backend.name)
-    session.out("\n".join(configuration_differences(_active().read(), session.backend.read(), names)))
+    text = "\n".join(configuration_differences(_active().read(), session.backend.read(), names))
+    session.report(Diff(text), text)
 
 
 def divergences(session: ShellSession, arguments: list[str]) -> None:
-    """Configurations of this node that lost when histories met, or that were edited by hand and not taken."""
+    """List the configurations that this node saved but did not use: versions that were superseded after a network
+    partition, and manual edits that were rejected.
+    """
     try:
         kept = live_backend().client().divergences()
     except (BackendError, ClientError) as error:
         raise CommandError(error.text, error.details, error.rc) from error
+    lines = []
     for each in kept:
         when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
-        # What somebody edited or broke has no version of its own.
+        # A manually edited or corrupt file has no version.
         version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
-        session.out(f"{each.path}: {version}kept {when}: {each.reason}")
+        lines.append(f"{each.path}: {version}saved {when}: {each.reason}")
+    session.report(ConflictingCopies(kept), "\n".join(lines))
     if not kept:
-        session.info("nothing was kept aside on this node; other nodes have lists of their own")
+        session.info("this node has no conflicting copies of the configuration; other nodes keep their own copies")
         return
-    session.info("compare one: 'cib import FILE NAME', then 'cib diff'; restore it: 'cib commit NAME'")
+    session.info(
+        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+    )
 
 
 def archives(session: ShellSession, arguments: list[str]) -> None:
-    """The last versions of the configuration that this node had, newest first."""
+    """List this node's archived configurations, newest first."""
     directory = NodeDirectories.from_environment().cib
     try:
         found = archived(directory)
     except OSError as error:
         raise CommandError(f"cannot read the earlier versions in {directory}: {error.strerror}") from None
-    for each in found[: _count(arguments)]:
-        session.out(f"{each.path}: version {each.version}{', written ' if each.written else ''}{each.written}")
-    session.info("compare one: 'cib import FILE NAME', then 'cib diff'; restore it: 'cib commit NAME'")
+    shown = list(found[: _count(arguments)])
+    lines = [
+        f"{each.path}: version {each.version}{', written ' if each.written else ''}{each.written}" for each in shown
+    ]
+    session.report(Archives(shown), "\n".join(lines))
+    session.info(
+        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+    )
 
 
 def _count(arguments: list[str]) -> int:
     if not arguments:
         return ARCHIVES_SHOWN
     if not is_number(arguments[0]) or not int(arguments[0]):
-        raise CommandError(f"'{arguments[0]}' is no number of versions: expected 1 or more")
+        raise CommandError(f"invalid number of versions '{arguments[0]}': expected 1 or more")
     return int(arguments[0])
 
 
 def import_file(session: ShellSession, arguments: list[str]) -> None:
-    """Make a shadow copy of a document: a scheduler input, or what `archives` or `divergences` list."""
+    """Create a shadow CIB from a file, such as a scheduler input or an archived configuration."""
     source = Path(arguments[0])
     name = arguments[1] if len(arguments) > 1 else source.name.split(".")[0]
     _make(session, name, read_file(str(source)))
@@ -204,25 +243,25 @@ def import_file(session: ShellSession, arguments: list[str]) -> None:
 
 LEVEL = Level(
     name="cib",
-    summary="shadow copies of the configuration",
+    summary="manage shadow CIBs (trial copies of the configuration)",
     commands=commands(
-        Command("new", new, "new [NAME] [force] [empty]", "make a shadow copy and use it", example="new trial"),
-        Command("use", use, "use [NAME|live]", "work on a shadow copy", maximum=2, arguments=("shadow",),
-                example="use trial"),
-        Command("list", list_names, "list", "the shadow copies", maximum=0),
-        Command("delete", delete, "delete NAME…", "remove shadow copies", minimum=1, arguments=("shadow",),
-                repeat=True, example="delete trial"),
-        Command("reset", reset, "reset [NAME]", "copy the live CIB into it", maximum=1, arguments=("shadow",),
-                example="reset trial"),
-        Command("commit", commit, "commit [NAME]", "write it to the cluster", maximum=1, arguments=("shadow",),
-                example="commit trial"),
-        Command("diff", diff, "diff", "difference to the live CIB", maximum=0),
-        Command("divergences", divergences, "divergences", "configurations of this node that were kept aside",
+        Command("new", new, "new [NAME] [force] [empty]", "create a shadow CIB and switch to it", example="new trial"),
+        Command("use", use, "use [NAME|live]", "switch to a shadow CIB or the live CIB", maximum=2,
+                arguments=("shadow",), example="use trial"),
+        Command("list", list_names, "list", "list the shadow CIBs", maximum=0),
+        Command("delete", delete, "delete NAME…", "delete shadow CIBs", minimum=1, arguments=("shadow",), repeat=True,
+                example="delete trial"),
+        Command("reset", reset, "reset [NAME]", "overwrite a shadow CIB with the live CIB", maximum=1,
+                arguments=("shadow",), example="reset trial"),
+        Command("commit", commit, "commit [NAME]", "apply a shadow CIB to the cluster", maximum=1,
+                arguments=("shadow",), example="commit trial"),
+        Command("diff", diff, "diff", "compare the current shadow CIB with the live CIB", maximum=0),
+        Command("divergences", divergences, "divergences", "list this node's conflicting copies of the configuration",
                 maximum=0),
-        Command("archives", archives, "archives [COUNT]", "earlier configurations of this node", maximum=1,
+        Command("archives", archives, "archives [COUNT]", "list this node's earlier configurations", maximum=1,
                 example="archives 20"),
-        Command("import", import_file, "import FILE [NAME]", "a document in a file as shadow copy", minimum=1,
-                maximum=2, arguments=("file",), example="import /var/lib/pacekeeper/cib/cib-12.raw earlier"),
+        Command("import", import_file, "import FILE [NAME]", "create a shadow CIB from a file", minimum=1, maximum=2,
+                arguments=("file",), example="import /var/lib/pacekeeper/cib/cib-12.raw earlier"),
     ),
     below={"cibstatus": "crmsh.levels.cibstatus"},
 )  # fmt: skip

@@ -1,4 +1,4 @@
-"""The cibstatus level: change a copy of the cluster's status, and see what the policy engine would make of it."""
+"""The `cibstatus` level: edit a copy of the cluster status and simulate the scheduler's response."""
 
 from __future__ import annotations
 
@@ -6,18 +6,23 @@ import os
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
 
+from msgspec import Struct
+
 from cib.tree.xml import MalformedXml, parse_xml, to_text
 from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
-from crmsh.caller.opening import file_backend
-from crmsh.caller.shadow_copies import shadow_path
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.shell.candidates import source
+from crmsh.invocation.cib_selection import file_backend
+from crmsh.invocation.shadow_copies import shadow_path
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.json_documents import Text, Value
+from crmsh.shell.completion_sources import source
 from crmsh.tools import crm_simulate
-from ipc.digits import is_number
-from manage.backend import Backend, BackendError, FileBackend
-from manage.ground.errors import did_you_mean
-from manage.ground.options import UsageError
-from manage.simulation.modifications import (
+from ipc.text.integer_parsing import is_number
+from manage.cib_backend import Backend, BackendError, FileBackend
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.option_parser import UsageError
+from manage.configuration.predicted_actions import prediction_of
+from manage.simulation.editable_status import StatusCopy
+from manage.simulation.injected_events import (
     ACTIVATING,
     FAILING,
     GRANTING,
@@ -30,17 +35,25 @@ from manage.simulation.modifications import (
     ResultInjected,
     TicketModified,
 )
-from manage.simulation.status_copy import StatusCopy
-from manage.status.activity import active_nodes
+from manage.status.display_options import ShowOptions
+from manage.status.json_html_output import Status, status_document
+from manage.status.queries import active_nodes
+from manage.status.service_status import read_status_with_services
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",
               "master", "failed_master")  # fmt: skip
-"""Names of the results of agents, by number from 0 on."""
+"""The names of the OCF exit codes, indexed by code."""
 STATUSES = {"done": None, "timeout": 1, "error": 1, "notsupported": 3}
-"""How an operation ended, and the result that counts then; None: the one that was named."""
+"""The exit code implied by each operation status. None means that the user supplies the code."""
 OPERATIONS = ("probe", "monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from")
 NODE_STATES = ("online", "offline", "unclean")
 TICKET_STATES = ("grant", "revoke", "standby", "activate")
+
+
+class SimulatedStatus(Struct, frozen=True):
+    """The status after a simulated transition."""
+
+    status: Status
 
 
 def _copy(session: ShellSession) -> StatusCopy:
@@ -51,7 +64,10 @@ def _copy(session: ShellSession) -> StatusCopy:
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Take the status of a file, a shadow copy or the cluster; changes are dropped."""
+    """Load the CIB status section for simulations from a file, a shadow CIB or the cluster.
+
+    Earlier edits to the simulated status are discarded.
+    """
     origin = arguments[0]
     session.status = StatusCopy(origin, _place(session, origin).read())
     for warning in session.status.warnings:
@@ -66,34 +82,40 @@ def _place(session: ShellSession, name: str) -> Backend:
 
 
 def save(session: ShellSession, arguments: list[str]) -> None:
-    """Write the status into a file: beside the configuration that is there, or with that of the shell."""
+    """Save the simulated status to a CIB file.
+
+    In an existing file, only the status section is replaced. A new file also gets the configuration that is being
+    edited.
+    """
     status = _copy(session)
     name = arguments[0] if arguments else status.origin
     target = _place(session, name)
     if name == "live" or not isinstance(target, FileBackend):
-        raise CommandError("save: the status in force is not written over: name a file, or shadow:NAME")
+        raise CommandError("save: cannot overwrite the live status: specify a file or shadow:NAME")
     try:
         base = parse_xml(target.read())
     except BackendError:
         base = session.copy.cib
     except MalformedXml as error:
-        raise CommandError(f"{name} is there and is no CIB, so that it is not written over: {error}") from None
-    target.write(status.under(base))
+        raise CommandError(f"{name} exists and is not a CIB, so it was not overwritten: {error}") from None
+    target.write(status.combined_with(base))
 
 
 def origin(session: ShellSession, arguments: list[str]) -> None:
-    """Where the status was read."""
-    session.out(_copy(session).origin)
+    """Print the source from which the status was loaded."""
+    name = _copy(session).origin
+    session.report(Value(name), name)
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """The status as XML, or what was changed in it."""
+    """Print the status as XML, or list the changes made to it."""
     status = _copy(session)
-    session.out("\n".join(status.changes) if arguments else to_text(status.status))
+    text = "\n".join(status.changes) if arguments else to_text(status.status)
+    session.report(Text(text), text)
 
 
 def quorum(session: ShellSession, arguments: list[str]) -> None:
-    """Say whether there is quorum."""
+    """Set the simulated quorum state."""
     value = arguments[0]
     if not is_true(value) and not is_false(value):
         raise CommandError(f"quorum: '{value}' is neither true nor false")
@@ -101,7 +123,7 @@ def quorum(session: ShellSession, arguments: list[str]) -> None:
 
 
 def node(session: ShellSession, arguments: list[str]) -> None:
-    """Say that a node is there, is gone, or failed."""
+    """Mark a node as online, offline or unclean in the simulated status."""
     name, state = arguments
     action = dict(zip(NODE_STATES, (ONLINE, OFFLINE, FAILING), strict=True)).get(_one_of("node", state, NODE_STATES))
     assert action is not None
@@ -112,7 +134,7 @@ def node(session: ShellSession, arguments: list[str]) -> None:
 
 
 def ticket(session: ShellSession, arguments: list[str]) -> None:
-    """Say that a ticket is granted, revoked, standby or active."""
+    """Set the state of a ticket in the simulated status."""
     name, state = arguments
     actions = dict(zip(TICKET_STATES, (GRANTING, REVOKING, STANDBY, ACTIVATING), strict=True))
     action = actions[_one_of("ticket", state, TICKET_STATES)]
@@ -120,7 +142,7 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
 
 
 def operation(session: ShellSession, arguments: list[str]) -> None:
-    """Say that an operation had a result."""
+    """Inject an operation result into the simulated status."""
     task, resource, *rest = arguments
     name, colon, seconds = task.partition(":")
     _one_of("op", name, OPERATIONS)
@@ -139,7 +161,7 @@ def operation(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _result(words: list[str], nodes: list[str]) -> tuple[int, str]:
-    """The exit code and the node of an operation, in whatever order they stand."""
+    """Parse the exit code and node of an operation, given in any order."""
     rc, status, node = None, "done", ""
     for word in words:
         if word in EXIT_CODES:
@@ -152,10 +174,12 @@ def _result(words: list[str], nodes: list[str]) -> tuple[int, str]:
             node = word
         else:
             known = [*EXIT_CODES, *STATUSES, *nodes]
-            raise CommandError(f"op: '{word}' is no result, no status and no node{did_you_mean(word, known)}")
+            raise CommandError(
+                f"op: '{word}' is not an exit code, an operation status or a node{did_you_mean(word, known)}"
+            )
     counts = STATUSES[status] if status != "done" else rc
     if counts is None:
-        raise CommandError(f"op: the result is missing: a number, or {', '.join(EXIT_CODES)}")
+        raise CommandError(f"op: the result is missing: expected a number or one of {', '.join(EXIT_CODES)}")
     return counts, node
 
 
@@ -167,7 +191,7 @@ def _milliseconds(text: str) -> int:
 
 
 def _first_monitor_ms(session: ShellSession, resource: str) -> int:
-    """The interval of the first recurring monitor in the configuration; 0, a probe, where there is none."""
+    """Return the interval of the resource's first recurring monitor, or 0 (a probe) if it has none."""
     element = session.copy.find(resource)
     if element is None:
         return 0
@@ -178,8 +202,8 @@ def _first_monitor_ms(session: ShellSession, resource: str) -> int:
 def _active(session: ShellSession, resource: str) -> str:
     found = active_nodes(parse_xml(_copy(session).document), resource)
     if len(found) != 1:
-        where = f"runs on {', '.join(found)}" if found else "runs nowhere"
-        raise CommandError(f"op: name the node: '{resource}' {where}")
+        where = f"runs on {', '.join(found)}" if found else "is not running"
+        raise CommandError(f"op: specify a node, because '{resource}' {where}")
     return found[0]
 
 
@@ -203,7 +227,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
 
 
 def simulate(session: ShellSession, arguments: list[str]) -> None:
-    """Show what the cluster would do, each step, and the status after it."""
+    """Show each action that the cluster would take, and the resulting status."""
     _simulate(session, "--simulate", arguments)
 
 
@@ -213,15 +237,28 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
         if word in ("scores", "utilization"):
             options.append(f"--show-{word}")
         elif word != "nograph" and word.strip("v"):
-            raise CommandError(f"unknown word '{word}': expected scores, utilization, nograph")
-    # In memory: a shell that is killed leaves nothing.
+            raise CommandError(f"unknown argument '{word}': expected scores, utilization, nograph")
+    if session.json:
+        _report_simulation(session, arguments, executes=how == "--simulate")
+        return
+    # Use an in-memory file, so that nothing is left behind if the shell is killed.
     with open(os.memfd_create("cib.xml"), "wb") as file:
         file.write(_copy(session).document)
         file.flush()
         with redirect_stdout(session.out_stream), redirect_stderr(session.err_stream):
             code = crm_simulate.main([*options, "--xml-file", f"/proc/self/fd/{file.fileno()}"])
     if code:
-        raise CommandError("the simulation did not come to its end", rc=code)
+        raise CommandError("the simulation did not complete", rc=code)
+
+
+def _report_simulation(session: ShellSession, arguments: list[str], *, executes: bool) -> None:
+    status = _copy(session)
+    scores, utilization = "scores" in arguments, "utilization" in arguments
+    session.report(prediction_of(status.document, operations=executes, scores=scores, utilization=utilization))
+    if executes:
+        after = StatusCopy(status.origin, status.document)
+        after.run_transition()
+        session.report(SimulatedStatus(status_document(read_status_with_services(after.document), ShowOptions())))
 
 
 def _complete_operation(session: ShellSession, before: list[str], text: str) -> list[Completion]:
@@ -233,28 +270,31 @@ def _complete_operation(session: ShellSession, before: list[str], text: str) -> 
 _SHOWN = "scores|utilization|nograph"
 LEVEL = Level(
     name="cibstatus",
-    summary="a copy of the cluster's status, to try out what would happen",
+    summary="simulate failures on a copy of the cluster status",
     commands=commands(
-        Command("load", load, "load {FILE|shadow:NAME|live}", "take the status from there, drop all changes", minimum=1,
+        Command("load", load, "load {FILE|shadow:NAME|live}",
+                "load a cluster status and discard all simulated changes", minimum=1,
                 maximum=1, arguments=("file",), example="load pe-input-7.bz2"),
-        Command("save", save, "save [FILE|shadow:NAME]", "write the status into a file", maximum=1,
-                arguments=("file",), example="save /tmp/node-lost.xml"),
-        Command("origin", origin, "origin", "where the status was read", maximum=0, example="origin"),
-        Command("show", show, "show [changed]", "the status as XML, or the changes in it", maximum=1,
+        Command("save", save, "save [FILE|shadow:NAME]", "save the status to a file", maximum=1, arguments=("file",),
+                example="save /tmp/node-lost.xml"),
+        Command("origin", origin, "origin", "show where the simulated cluster status was loaded from",
+                maximum=0, example="origin"),
+        Command("show", show, "show [changed]", "show the status as XML, or the changes made to it", maximum=1,
                 arguments=("changed",), example="show changed"),
-        Command("quorum", quorum, "quorum {true|false}", "say whether there is quorum", minimum=1, maximum=1,
+        Command("quorum", quorum, "quorum {true|false}", "simulate gaining or losing quorum", minimum=1, maximum=1,
                 arguments=("true|false",), example="quorum false"),
-        Command("node", node, f"node NODE {{{'|'.join(NODE_STATES)}}}", "say that a node is there, is gone or failed",
+        Command("node", node, f"node NODE {{{'|'.join(NODE_STATES)}}}", "simulate a node joining, leaving or failing",
                 minimum=2, maximum=2, arguments=("node", "|".join(NODE_STATES)), example="node alpha unclean"),
-        Command("ticket", ticket, f"ticket TICKET {{{'|'.join(TICKET_STATES)}}}", "say what became of a ticket",
-                minimum=2, maximum=2, arguments=("", "|".join(TICKET_STATES)), example="ticket db-owner revoke"),
+        Command("ticket", ticket, f"ticket TICKET {{{'|'.join(TICKET_STATES)}}}",
+                "simulate a change of a ticket's state", minimum=2, maximum=2, arguments=("", "|".join(TICKET_STATES)),
+                example="ticket db-owner revoke"),
         Command("op", operation, "op OPERATION[:INTERVAL] RSC RESULT [STATUS] [NODE]",
-                "say that an operation had a result", minimum=3, maximum=5, complete=_complete_operation,
+                "simulate the result of an operation", minimum=3, maximum=5, complete=_complete_operation,
                 example="op monitor web not_running done alpha"),
-        Command("run", run, "run [scores] [utilization]", "what the cluster would do", arguments=(_SHOWN,),
+        Command("run", run, "run [scores] [utilization]", "show what the cluster would do", arguments=(_SHOWN,),
                 repeat=True, example="run scores"),
         Command("simulate", simulate, "simulate [scores] [utilization]",
-                "what the cluster would do, step by step, and the status after it", arguments=(_SHOWN,), repeat=True,
-                example="simulate"),
+                "simulate the cluster's response, and show each action and the resulting status",
+                arguments=(_SHOWN,), repeat=True, example="simulate"),
     ),
 )  # fmt: skip

@@ -1,4 +1,4 @@
-"""The cluster level: the service of this node."""
+"""The `cluster` level: set up, start, stop and check the cluster."""
 
 from __future__ import annotations
 
@@ -9,60 +9,67 @@ import sys
 import time
 from contextlib import nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
+
+from msgspec import Struct
 
 from crmd.client_errors import ClientError
-from crmsh.levels.confirmations import with_answers
-from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
-from crmsh.levels.waiting import wait_until_idle
+from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
+from crmsh.levels.command_progress import wait_until_idle
+from crmsh.levels.confirmations import with_confirmation_flags
 from heartbeat.cluster_queries import FORCE_VARIABLE
-from ipc.digits import is_number
-from ipc.on_demand import on_demand
-from manage.actions.editing import set_property
-from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on
-from manage.backend import BackendError
-from manage.comparison import differences
+from ipc import entry_points
+from ipc.lazy_import import on_demand
+from ipc.text.integer_parsing import is_number
+from manage.actions.edit_configuration import set_property
+from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, put_file, run_on
+from manage.cib_backend import BackendError
+from manage.text_diff import differences
 
 if TYPE_CHECKING:
     from crmsh.levels import (
-        adoption,
+        cluster_adopt,
         cluster_backup,
         cluster_check,
         cluster_drill,
         cluster_engine,
         cluster_fence_test,
         cluster_health,
+        cluster_info,
         cluster_init,
         cluster_join,
         cluster_leave,
         cluster_lock,
         cluster_remote_nodes,
         cluster_restart,
+        cluster_rolling_restart,
         cluster_timing,
         fencing_wizard,
         key_rotation,
         node_removal,
     )
     from crmsh.shell import value_completion
-    from host.corosync import here as corosync_here
-    from host.corosync import processes as corosync_processes
+    from host.corosync import local_corosync as corosync_here
+    from host.corosync import service_control as corosync_processes
 else:
-    adoption = on_demand("crmsh.levels.adoption")
+    cluster_adopt = on_demand("crmsh.levels.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
     cluster_check = on_demand("crmsh.levels.cluster_check")
     cluster_drill = on_demand("crmsh.levels.cluster_drill")
     cluster_engine = on_demand("crmsh.levels.cluster_engine")
     cluster_health = on_demand("crmsh.levels.cluster_health")
+    cluster_info = on_demand("crmsh.levels.cluster_info")
     cluster_init = on_demand("crmsh.levels.cluster_init")
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
     cluster_lock = on_demand("crmsh.levels.cluster_lock")
     cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
     cluster_restart = on_demand("crmsh.levels.cluster_restart")
+    cluster_rolling_restart = on_demand("crmsh.levels.cluster_rolling_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
-    corosync_here = on_demand("host.corosync.here")
-    corosync_processes = on_demand("host.corosync.processes")
+    corosync_here = on_demand("host.corosync.local_corosync")
+    corosync_processes = on_demand("host.corosync.service_control")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.key_rotation")
     node_removal = on_demand("crmsh.levels.node_removal")
@@ -73,11 +80,47 @@ _ABSENT = 66
 _SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSENT}; exec cat "$1"'
 
 
+class Membership(Struct, frozen=True):
+    """The membership and quorum as this node sees them."""
+
+    node: str
+    controller_state: str
+    """For example `S_IDLE` or `S_NOT_DC`."""
+    membership: int
+    """The membership number, or 0 if this node is not a member."""
+    members: tuple[str, ...]
+    quorate: bool
+    quorum_basis: str
+    dc: str | None
+    notes: tuple[str, ...]
+
+
+class NodeResults(Struct, frozen=True):
+    """The results of the commands that ran on the nodes."""
+
+    nodes: list[NodeResult]
+
+
+class FileComparison(Struct, frozen=True):
+    """The comparison of a local file with its copy on another node."""
+
+    node: str
+    state: Literal["identical", "differs", "missing", "unreadable"]
+    diff: str = ""
+    """Empty with `--checksum`."""
+
+
+class FileComparisons(Struct, frozen=True):
+    """The comparisons with all selected nodes."""
+
+    nodes: list[FileComparison]
+
+
 def _heartbeat(session: ShellSession, *arguments: str) -> None:
-    """Run the messaging layer's own command: the one beside this program, else the one of the path."""
+    """Run the `heartbeat` command, preferring the one installed next to this program over the one in PATH."""
     beside = Path(sys.argv[0]).absolute().with_name("heartbeat")
     program = str(beside) if beside.is_file() else shutil.which("heartbeat")
-    command = [program, *arguments] if program else [sys.executable, "-m", "heartbeat.command", *arguments]
+    command = [program, *arguments] if program else [sys.executable, "-m", entry_points.HEARTBEAT_COMMAND, *arguments]
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
@@ -92,54 +135,62 @@ def _service(action: str) -> Run:
         if corosync_here.is_engine():
             _with_corosync(session, action, _nodes(session, arguments))
         elif arguments:
-            _by_kind(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
-        elif cluster_remote_nodes.is_this_machine():
-            cluster_remote_nodes.serve(session, action)
+            _run_by_node_type(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
+        elif cluster_remote_nodes.runs_on_remote_node():
+            cluster_remote_nodes.control_service(session, action)
         else:
             _heartbeat(session, action)
 
     return run
 
 
-@with_answers
+@with_confirmation_flags
 def restart(session: ShellSession, arguments: list[str]) -> None:
-    """Restart nodes, unless that would cost membership, quorum or fencing."""
-    nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.is_this_machine()
+    """Restart the cluster services on nodes, unless a check finds that membership, quorum or fencing would be lost."""
+    nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.runs_on_remote_node()
     if is_remote and not nodes:
-        cluster_remote_nodes.serve(session, "restart")
+        cluster_remote_nodes.control_service(session, "restart")
         return
     is_approved = session.force or (not is_remote and cluster_restart.check(session, nodes))
     if corosync_here.is_engine():
         if is_approved or len(nodes) != 1:
             _with_corosync(session, "restart", nodes)
         else:
-            _everywhere(session, nodes, ["crm", "cluster", "restart"], by_ssh=True)
+            _run_on_nodes(session, nodes, ["crm", "cluster", "restart"], by_ssh=True)
     elif nodes:
         # Approved nodes must not check again: each would see the others stopping, and refuse.
         prefix = ["env", f"{FORCE_VARIABLE}=1"] if is_approved else []
-        _by_kind(session, nodes, [*prefix, "heartbeat", "restart"], "restart", by_ssh=True)
+        _run_by_node_type(session, nodes, [*prefix, "heartbeat", "restart"], "restart", by_ssh=True)
     else:
         _heartbeat(session, "restart", *(["--force"] if is_approved else []))
 
 
 def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None:
-    """Corosync stops last, and only when all these nodes have: what is still stopping elsewhere may need its vote."""
-    remotes = cluster_remote_nodes.among(session, nodes) if nodes else []
+    """Start, stop or restart both Pacekeeper and Corosync on `nodes`.
+
+    Corosync is stopped only after Pacekeeper has stopped on all of them, because a node that is still stopping may need
+    the other nodes' votes for quorum.
+    """
+    remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:
-        _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
+        _run_on_nodes(session, remotes, ["crm", "cluster", action], by_ssh=True)
     if action != "start" and len(members) > 1:
-        _everywhere(session, members, ["heartbeat", "stop"], by_ssh=True)
+        _run_on_nodes(session, members, ["heartbeat", "stop"], by_ssh=True)
     for step in ("stop", "start") if action == "restart" else (action,):
         if members:
-            _everywhere(session, members, ["crm", "cluster", step], by_ssh=True)
+            _run_on_nodes(session, members, ["crm", "cluster", step], by_ssh=True)
         elif not nodes:
             _heartbeat(session, step)
-            (corosync_processes.stop if step == "stop" else corosync_processes.follow_device)()
+            (corosync_processes.stop if step == "stop" else corosync_processes.sync_qdevice)()
 
 
 def _serialized(name: str, command: Run, only_with: str = "") -> Run:
-    """Keep a command that changes the members' files from overlapping a join. `only_with`: the argument that does."""
+    """Wrap a command so that it holds the cluster's membership lock while it runs.
+
+    This keeps it from changing configuration files while a node is being added. If `only_with` is set, the lock is
+    taken only when the command's arguments include that word.
+    """
 
     def run(session: ShellSession, arguments: list[str]) -> None:
         with cluster_lock.locked(session, name) if not only_with or only_with in arguments else nullcontext():
@@ -149,44 +200,50 @@ def _serialized(name: str, command: Run, only_with: str = "") -> Run:
 
 
 def _boot(action: str) -> Run:
-    """Let the service start with the machine, or not."""
+    """Return a command that enables or disables starting the cluster at boot."""
 
     def run(session: ShellSession, arguments: list[str]) -> None:
-        if not arguments and cluster_remote_nodes.is_this_machine():
-            cluster_remote_nodes.serve(session, action)
+        if not arguments and cluster_remote_nodes.runs_on_remote_node():
+            cluster_remote_nodes.control_service(session, action)
         else:
             nodes = _nodes(session, arguments or [os.uname().nodename])
-            _by_kind(session, nodes, ["systemctl", action, "heartbeat"], action)
+            _run_by_node_type(session, nodes, ["systemctl", action, "heartbeat"], action)
 
     return run
 
 
-def _by_kind(session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False) -> None:
-    """`command` is for members; a remote machine knows by itself what `action` means there."""
-    remotes = cluster_remote_nodes.among(session, nodes)
+def _run_by_node_type(
+    session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False
+) -> None:
+    """Run `command` on the cluster nodes in `nodes`, and `crm cluster ACTION` on the remote nodes."""
+    remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes)
     if remotes:
-        _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
+        _run_on_nodes(session, remotes, ["crm", "cluster", action], by_ssh=True)
     if members := [node for node in nodes if node not in remotes]:
-        _everywhere(session, members, command, by_ssh=by_ssh)
+        _run_on_nodes(session, members, command, by_ssh=by_ssh)
 
 
 def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
-    """The nodes that are named, or all members for `--all`: remote nodes are to have none of their files."""
+    """Return the named nodes, or all cluster nodes for `--all`.
+
+    `--all` excludes remote nodes, which must not receive the cluster nodes' files.
+    """
     if arguments != ["--all"]:
         return arguments
     return known_nodes(session.backend)
 
 
-def _everywhere(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
-    """Run a command on nodes and tell what each said. Raises CommandError where it failed on any."""
+def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
+    """Run a command on nodes and print their output. Raise CommandError if it fails on any node."""
     failed = []
     for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
-        for line in ran.out.splitlines():
-            session.out(f"{ran.node}: {line}")
+        session.report(
+            NodeResults([ran]), "\n".join(f"{ran.node}: {line}" for line in ran.out.splitlines()), append=True
+        )
         if ran.code:
             failed.append(ran.node)
             why = ran.err.strip() or f"exit code {ran.code}"
-            session.error(f"{ran.node}: {why if ran.reached else f'not reached: {why}'}")
+            session.error(f"{ran.node}: {why if ran.reached else f'unreachable: {why}'}")
         elif not ran.out.strip():
             session.out(f"{ran.node}: done")
     if failed:
@@ -197,19 +254,21 @@ def run_command(session: ShellSession, arguments: list[str]) -> None:
     """Run a command line on nodes."""
     by_ssh = arguments[0] == "--ssh" and len(arguments) > 1
     line, *nodes = arguments[by_ssh:]
-    _everywhere(session, _nodes(session, nodes or ["--all"]), ["sh", "-c", line], by_ssh=by_ssh)
+    _run_on_nodes(session, _nodes(session, nodes or ["--all"]), ["sh", "-c", line], by_ssh=by_ssh)
 
 
 def copy_file(session: ShellSession, arguments: list[str]) -> None:
-    """Give other nodes this node's copy of a file."""
+    """Copy a local file to other nodes."""
     name = str(Path(arguments[0]).absolute())
-    nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_here(node)]
+    nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
     try:
         content, mode = Path(name).read_bytes(), Path(name).stat().st_mode & 0o777
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     refused = []
-    for ran in put_file(nodes, name, content, mode, COMMAND_TIMEOUT_S):
+    results = put_file(nodes, name, content, mode, COMMAND_TIMEOUT_S)
+    session.report(NodeResults(results))
+    for ran in results:
         if ran.code:
             refused.append(ran.node)
             session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
@@ -220,7 +279,7 @@ def copy_file(session: ShellSession, arguments: list[str]) -> None:
 
 
 def compare_file(session: ShellSession, arguments: list[str]) -> None:
-    """Say on which nodes a file differs from this node's copy, and in what."""
+    """Compare a local file with its copies on other nodes."""
     brief = "--checksum" in arguments
     name, *named = [word for word in arguments if word != "--checksum"]
     name = str(Path(name).absolute())
@@ -228,55 +287,71 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
         ours = Path(name).read_bytes()
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
-    nodes = [node for node in _nodes(session, named or ["--all"]) if not is_here(node)]
-    different, unseen = [], []
+    nodes = [node for node in _nodes(session, named or ["--all"]) if not is_local_node(node)]
+    found, lines = [], []
     for ran in run_on(nodes, ["sh", "-c", _SHOW, "sh", name], COMMAND_TIMEOUT_S):
         if ran.code == _ABSENT:
-            session.out(f"{ran.node}: there is no such file")
-            different.append(ran.node)
+            found.append(FileComparison(ran.node, "missing"))
+            lines.append(f"{ran.node}: there is no such file")
         elif ran.code:
+            found.append(FileComparison(ran.node, "unreadable"))
             session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
-            unseen.append(ran.node)
         elif ran.out == ours.decode(errors="replace"):
-            session.out(f"{ran.node}: the same")
+            found.append(FileComparison(ran.node, "identical"))
+            lines.append(f"{ran.node}: identical")
         else:
-            different.append(ran.node)
-            lines = differences(ours.decode(errors="replace"), ran.out, ("here", ran.node), context=1)
-            session.out(f"{ran.node}: differs" if brief else "\n".join(lines))
-    verdicts = (("is not the same", different), ("could not be looked at", unseen))
+            diff = "\n".join(differences(ours.decode(errors="replace"), ran.out, ("here", ran.node), context=1))
+            found.append(FileComparison(ran.node, "differs", "" if brief else diff))
+            lines.append(f"{ran.node}: differs" if brief else diff)
+    session.report(FileComparisons(found), "\n".join(lines))
+    different = [each.node for each in found if each.state in ("missing", "differs")]
+    unseen = [each.node for each in found if each.state == "unreadable"]
+    verdicts = (("differs", different), ("could not be read", unseen))
     if said := [f"{verdict} on {', '.join(nodes)}" for verdict, nodes in verdicts if nodes]:
         raise CommandError(f"{name} {', and '.join(said)}")
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """The service, the view, the quorum and the DC."""
+    """Print the controller state, membership, quorum and DC."""
     try:
         state = session.backend.client().state()
     except (BackendError, ClientError) as error:
         session.out(f"the cluster is not running on this node: {error.text}")
         raise CommandError("not connected", rc=error.rc) from None
-    session.out(f"node {state.node}: {state.fsa_state}, view {state.view}")
-    session.out(f"members: {', '.join(state.members)}")
-    session.out(f"quorum: {'yes' if state.quorate else 'no'} ({state.quorum_basis})")
-    session.out(f"coordinator: {state.dc or 'none'}")
-    for sentence in state.advice:
-        session.out(f"note: {sentence}")
+    lines = [
+        f"node {state.node}: {state.fsa_state}, membership {state.view}",
+        f"members: {', '.join(state.members)}",
+        f"quorum: {'yes' if state.quorate else 'no'} ({state.quorum_basis})",
+        f"coordinator: {state.dc or 'none'}",
+        *(f"note: {sentence}" for sentence in state.advice),
+    ]
+    document = Membership(
+        state.node,
+        state.fsa_state,
+        state.view,
+        state.members,
+        state.quorate,
+        state.quorum_basis,
+        state.dc or None,
+        state.advice,
+    )
+    session.report(document, "\n".join(lines))
 
 
 def rename(session: ShellSession, arguments: list[str]) -> None:
-    """Give the cluster another name, which rules can ask for."""
+    """Set the cluster-name property."""
     set_property(session.backend, "cluster-name", arguments[0], session.force)
-    session.info(f"the cluster is called {arguments[0]}")
+    session.info(f"the cluster is now named {arguments[0]}")
 
 
 def wait(session: ShellSession, arguments: list[str]) -> None:
-    """Return when the cluster is idle."""
+    """Wait until the controller is reachable and the cluster is idle."""
     if arguments and not is_number(arguments[0]):
         raise CommandError(f"wait_for_startup: '{arguments[0]}' is not a number of seconds")
     limit_s = int(arguments[0]) if arguments else 60
     deadline = time.monotonic() + limit_s
     while True:
-        # A controller that is just starting has no socket yet; there is nothing to be told by.
+        # A controller that is still starting has no socket yet, so poll.
         try:
             session.backend.client()
             break
@@ -287,346 +362,85 @@ def wait(session: ShellSession, arguments: list[str]) -> None:
     wait_until_idle(session, max(1000, int((deadline - time.monotonic()) * 1000)))
 
 
-def _about_running() -> str:
-    return """\
-For root it goes through the cluster's own connections, and is logged on both
-nodes. Where that can't be done ('remote-commands off' in ha.cf, a node that is
-no member now, another user) it goes over ssh.
-
-What goes through the cluster ends with the cluster software of that node. Give
---ssh for a command that stops or restarts it, or leaves something running."""
-
-
-def _about_restart() -> str:
-    return """\
-The restart is refused if the remaining nodes would lose quorum, if the cluster
-would have no quorum afterwards, or if edited files would keep a node from
-rejoining or from being fenced. -F restarts anyway."""
-
-
-def _about_removal() -> str:
-    return """\
-Run it on a node that stays. The other one stops, loses its vote and is taken out
-of ha.cf everywhere; its own ha.cf is renamed, so that it does not join again when
-it boots. A node where resources run is refused. One that is not in the cluster at
-the moment, or of an earlier version, is stopped over ssh.
-
---force (-F) moves away what runs there, and removes also a node that can't be
-reached. Make sure first that such a node is off, and remove ha.cf from its disk
-before it is switched on again.
-
-Of a remote or guest node the services move away; then its connection and its
-entry go, and its certificate is worthless. The resource of a guest stays.
-
---qdevice takes no node out, but the quorum device of a cluster on Corosync."""
-
-
-def _about_rotation() -> str:
-    return """\
-The new key (aes256-gcm) is added on all members, then used by all, and then
-the old ones are dropped. Whoever has only an old key is out afterwards. If it
-is broken off, all nodes still hear each other: enter it again.
-
-A node that is off meanwhile is named. To have it back, enter 'crm cluster add'
-on a member, and on that node the line that this prints.
-
-With --remote it is the authority by which remote nodes know the members that
-is replaced. All members have to run, and all machines to answer this node;
-with -F it is done without the others, which are named.
-
-Where Corosync is the engine it gets a new key first, and encrypts from then on."""
-
-
-def _about_timing() -> str:
-    return """\
-The first call has each node measure how long it stands still, and round trips
-to the others. They go on with it, and keep the worst of each of 30 days. After
-an hour a deadtime is proposed: four times the longest of these, 150ms at least.
-
-'set' writes it and its keepalive into ha.cf on all nodes, which go on with them
-at once; all have to be up. A shorter one than proposed takes 'crm -F'. With a
-watchdog, an arbiter or ping the times are changed while the cluster is stopped.
-'off' ends the measuring, and forgets it.
-
-Where Corosync is the engine nothing is measured: it tells the token's time, and
-'set' writes another one into corosync.conf on all nodes."""
-
-
-def _about_fencing() -> str:
-    return """\
-Without an agent it says what this machine could be fenced with, by its own
-files, and asks for the rest. Whatever it asks for can be given:
-
-  crm cluster fence-setup fence_ipmilan username=admin password=… \\
-      n1:ip=192.0.2.101 n2:ip=192.0.2.102
-  crm cluster fence-setup fence_virsh ip=host1 username=root \\
-      identity_file=/root/.ssh/id_rsa n1:plug=vm-n1 n2:plug=vm-n2
-
-The devices are asked how the nodes are, which switches nothing. Where one does
-not know a node, nothing is configured (-F does it all the same).
-
-If some nodes already have a device, only the other nodes are configured."""
-
-
-def _about_fence_test() -> str:
-    return """\
-Nothing is switched: each device is asked whether it is there, and for the state
-of each node that it reaches, from one node after the other. The exit code is 1
-where an answer is bad, a node is out of reach, or a device is of no use.
-
---reset NODE really resets a node afterwards. It says first what will move, and
-refuses where a service would stay down or another node would be fenced. Then
-it asks for the name of the node (-y: it does not ask; -F: it does not refuse)."""
-
-
-def _about_init() -> str:
-    return """\
-It begins a cluster on this machine alone and prints the line that lets the next
-machine join. It asks for what it can't find out; with -y it asks nothing:
-
-  crm cluster init -y -n shop -i eth0 -i eth1
-
--i names a network by its interface, address or network; a second one is a link
-of its own. Without -i, IPv6 is taken where there is no IPv4. A cluster that is
-there already is left alone; once it is stopped, -F puts its files away and
-begins anew.
-
---engine corosync: the nodes hear each other through Corosync, which cluster
-filesystems need. Once they have joined, this gives such a cluster the vote of a
-third machine that has corosync-qnetd and lets root in by ssh:
-
-  crm cluster init qdevice --qnetd-hostname HOST [--qdevice-port PORT]
-      [--qdevice-algo ffsplit|lms] [--qdevice-tie-breaker lowest|highest|ID]
-      [--qdevice-tls on|off|required]"""
-
-
-def _about_add() -> str:
-    return """\
-The line holds for one machine, once, for 15 minutes (--valid MINUTES). Until
-then this node waits at TCP port 9899, in the background. With NODE only a
-machine of that name can join. --withdraw ends what was not used yet.
-
---remote NODE: the machine only runs services, under this name. It gets a
-certificate, no vote and no copy of the configuration; members connect to its TCP
-port 3121. Where no resource leads to NODE yet, a connection is configured. For a
-node that is known, it replaces the certificate.
-
---guest NODE: the same without a connection, for a virtual machine or container
-whose resource gets 'meta remote-node=NODE' later."""
-
-
-def _about_leave() -> str:
-    return """\
-What runs here moves to the other nodes first; where it can't, the node stays
-(-F stops it for good). Then the node loses its vote, the others forget it, and
-its ha.cf is renamed, so that it does not come back when the machine boots.
-
-A remote node stops and loses its certificate. It can't change the configuration:
-'crm cluster remove NODE' on a member takes it out of that."""
-
-
-def _about_address() -> str:
-    return """\
-For clusters whose ha.cf has 'ucast' lines, as 'crm cluster init' writes them.
-Change the address on the machine, then enter this on any node; the members hear
-each other meanwhile. With bcast and mcast links there is nothing to be entered.
-
-On Corosync that takes a second link. With one, stop the node first, and enter
-the line on a member and on that node."""
-
-
-def _about_health() -> str:
-    return """\
-The exit code is 1 while a service is not served, also while the cluster is at
-work on it, and where anything else needs somebody. --quiet leaves out what is
-well, and so prints nothing where all is. --json has each service, too, and the
-number of the state that it is said of."""
-
-
-def _about_drill() -> str:
-    return """\
-Nothing is touched. A line for each loss, the worst first, with what would mend
-it; with names, the loss of these nodes together, service by service. Pairs are
-in the table up to 8 nodes, and with --pairs. The exit code is 1 where a single
-loss, or the one that is named, leaves a service down. --accept LOSS, such as
---accept 'link eth0', excludes a known risk from the exit code.
-
-  crm cluster drill --random HOURS [--seed NUMBER]
-
-plays the configuration in a simulator, under random faults, for so many hours
-of the cluster's time: with the times of ha.cf, and agents that take as long as
-they did last. None is run. What it finds comes with the chain of events and a
-seed; --seed alone plays that one again. Ctrl-C tells what was found so far. The
-exit code is 1 where something was found.
-
-For real, which interrupts services, is only this:
-
-  crm cluster drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]…
-
---move puts the node in standby, --stop stops its cluster software, --reset has
-its device reset it; then it comes back. It begins only if every service is to
-run without that node, replicas are in step, all devices have answered within
-the hour, and no node is missing. It says what it will do and asks for the name
-of the node (-y: it does not ask; --dry-run: it ends there). If there is no
-evidence that the instance to be promoted is in sync, the drill needs --force.
-
-Meanwhile services are asked at their address and port, or by COMMAND, which has
-to end with 0. Ctrl-C leads back; where the command dies, the DC does that. The
-report (also as --json) has what was foretold beside what happened. The exit
-code is 1 where it did not begin, or anything failed."""
-
-
-def _about_check() -> str:
-    return """\
-One line for each thing that is not as it should be, with what puts it right; the
-exit code is 0 only when there is none. It asks all members: their files, clocks,
-versions, and whom each hears on which link. 'crm cluster health' is about what
-runs, 'crm cluster fence-test' about fencing."""
-
-
-def _about_join() -> str:
-    return """\
-ADDRESS and TOKEN are in the line that 'crm cluster init' or 'crm cluster add'
-printed. No password and no ssh is needed: the token proves each side to the
-other. Before anything is changed both machines are compared, and the network
-between them is tried on the cluster's own ports.
-
-Where the cluster has a node of this name that is gone, this machine can take
-its place; it asks first. When a join fails, this machine is as it was before."""
-
-
-def _about_backup() -> str:
-    return """\
-On any node, also a stopped one; nothing is changed, and no other node is asked.
-The file is for root alone. It has the configuration, ha.cf, keys, secrets, users
-of the remote port, and the agents, units and alert scripts that the configuration
-names and that are of no package. It has not the services' own settings and data.
-
-An earlier backup of that name is replaced, another file only with -F. --dry-run
-lists the files; 'tar -tzf FILE' does so afterwards."""
-
-
-def _about_restore() -> str:
-    return """\
-The same line on each machine, which has the name of one of the nodes, and the
-packages that they had. No ssh is needed. A file that is damaged, or of a cluster
-without such a node, changes nothing; --dry-run only looks.
-
-The cluster comes back in maintenance: it starts nothing and fences nobody until
-'crm maintenance off'. A machine that hears a running cluster with quorum joins
-it, and the configuration of that stays in force.
-
-OLD=NEW: a node has another address than before; give all of these everywhere."""
-
-
-def _about_engine() -> str:
-    return """\
-In maintenance mode, with all nodes there. It shows the nodes, links and times
-that the other engine will have, and asks; --dry-run ends there. Then the cluster
-is restarted on all nodes at once. Nothing is started, stopped or fenced until
-they have met again.
-
-Where a change has broken off, the same command finishes it or takes it back: on
-each node that has another engine than the one that it names."""
-
-
-def _about_adoption() -> str:
-    return """\
-On a node of a running cluster of Corosync and Pacemaker. It reads their
-configuration, says what will be different, and refuses what can't come along.
-Then both are stopped on this node and Pacekeeper is started. All services run
-on: both are in maintenance until the last node has come. The same command on
-the other nodes, one after the other, takes them along.
-
---keep-corosync replaces Pacemaker alone. Corosync is never stopped, and is the
-engine from then on: DLM, GFS2, lvmlockd and a quorum device come along.
-
-A classic Heartbeat is taken over in the same way, first on the node that runs no
-service: it becomes what haresources says.
-
---back returns this node to what it came from."""
-
-
 LEVEL = Level(
     name="cluster",
-    summary="the service of this node",
+    summary="set up, start, stop and check the cluster",
     commands=commands(
         Command("init", _serialized("init", cluster_init.init, "qdevice"),
-                "init [-y] [-n NAME] [-i NETWORK]… [--engine ENGINE]",
-                "begin a cluster on this machine, and invite the next one", complete=value_completion.new_cluster,
-                example="init -y -n shop -i eth0", more=_about_init),
+                "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [OPTION…]",
+                "create a new cluster on this machine", complete=value_completion.new_cluster,
+                example="init -y -n shop -i eth0"),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
-                "invite a machine to join: prints what to type there",
-                arguments=("--remote|--guest|--valid|--withdraw",), repeat=True,
-                example="add n3", more=_about_add),
-        Command("join", cluster_join.join, "join [-y] ADDRESS TOKEN",
-                "make this machine a node of the cluster that printed the token",
-                example="join 10.0.0.1 n4ysjrxg-…", more=_about_join),
-        Command("start", _service("start"), "start [--all|NODE…]", "start the cluster on this node, or on others",
-                arguments=("node",), repeat=True, example="start --all"),
-        Command("stop", _service("stop"), "stop [--all|NODE…]", "move resources away and stop the cluster there",
+                "invite a new node and print its join command", arguments=("--remote|--guest|--valid|--withdraw",),
+                repeat=True, example="add n3"),
+        Command("join", cluster_join.join, "join [-y] [--if-needed] [--standby] {ADDRESS TOKEN|--token-file FILE}",
+                "join this machine to an existing cluster", example='join 10.0.0.1 "$TOKEN"'),
+        Command("info", cluster_info.info, "info", "show which cluster this machine belongs to", maximum=0,
+                example="info"),
+        Command("start", _service("start"), "start [--all|NODE…]",
+                "start the cluster services on this node or on other nodes", arguments=("node",), repeat=True,
+                example="start --all"),
+        Command("stop", _service("stop"), "stop [--all|NODE…]", "move resources away and stop the cluster services",
                 arguments=("node",), repeat=True, example="stop n2"),
-        Command("restart", restart, "restart [-F] [--all|NODE…]", "stop and start", arguments=("node",),
-                repeat=True, example="restart n2", more=_about_restart),
-        Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster with the machine",
+        Command("restart", restart, "restart [-F] [--all|NODE…]", "restart the cluster services", arguments=("node",),
+                repeat=True, example="restart n2"),
+        Command("rolling-restart", cluster_rolling_restart.rolling_restart,
+                "rolling-restart [--reboot] [--update COMMAND] [--dry-run] [-y] [NODE…]",
+                "update and restart or reboot the nodes, one at a time",
+                arguments=("--reboot|--update|--timeout|--detach|--dry-run|--status|--follow|--resume|--abort", "node"),
+                repeat=True, example="rolling-restart --reboot --dry-run"),
+        Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster services at boot",
                 arguments=("node",), repeat=True, example="enable --all"),
-        Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster with the machine",
+        Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",
                 arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", _serialized("remove", node_removal.remove), "remove [-F] [-y] NODE…",
-                "stop nodes and take them out of the cluster for good", minimum=1, arguments=("node",), repeat=True,
-                changes=True, example="remove n3", more=_about_removal),
+        Command("remove", _serialized("remove", node_removal.remove),
+                "remove [-F] [-y] {[--if-needed] NODE…|--qdevice}",
+                "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
+                changes=True, example="remove n3"),
         Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",
-                "take this machine out of the cluster for good", arguments=("-y|-F",), example="leave",
-                more=_about_leave),
+                "remove this node from the cluster permanently", arguments=("-y|-F",), example="leave"),
         Command("address", _serialized("address", cluster_leave.address), "address OLD NEW",
-                "have all nodes know another address of one of them", minimum=2, maximum=2,
-                example="address 10.0.0.2 10.0.0.12", more=_about_address),
-        Command("adopt", adoption.adopt, "adopt [--keep-corosync | --back] [-y]",
-                "take a running cluster over from Pacemaker or Heartbeat", maximum=1,
-                arguments=("--keep-corosync|--back",), changes=True, example="adopt", more=_about_adoption),
-        Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]",
-                "what is below the cluster; change it in maintenance, while the services run",
-                arguments=("heartbeat|corosync",), changes=True, example="engine corosync", more=_about_engine),
-        Command("backup", cluster_backup.backup, "backup FILE",
-                "save all that the cluster needs to come back on fresh machines", arguments=("file",),
-                example="backup /root/cluster.tar.gz", more=_about_backup),
-        Command("restore", cluster_backup.restore, "restore [-y] FILE [OLD=NEW…]",
-                "make this machine a node of the cluster in a backup", arguments=("file", ""),
-                example="restore /root/cluster.tar.gz", more=_about_restore),
-        Command("rename", rename, "rename NAME", "give the cluster another name", minimum=1, maximum=1, changes=True,
+                "update a node's IP address on all nodes", minimum=2, maximum=2, example="address 10.0.0.2 10.0.0.12"),
+        Command("adopt", cluster_adopt.adopt, "adopt [--keep-corosync | --back] [-y]",
+                "migrate a running cluster from Pacemaker or Heartbeat", maximum=1,
+                arguments=("--keep-corosync|--back",), changes=True, example="adopt"),
+        Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]", "show or change the cluster stack",
+                arguments=("heartbeat|corosync",), changes=True, example="engine corosync"),
+        Command("backup", cluster_backup.backup, "backup FILE", "back up the cluster's configuration and keys",
+                arguments=("file",), example="backup /root/cluster.tar.gz"),
+        Command("restore", cluster_backup.restore, "restore [-y] FILE [OLD=NEW…]", "restore this node from a backup",
+                arguments=("file", ""), example="restore /root/cluster.tar.gz"),
+        Command("rename", rename, "rename NAME", "rename the cluster", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
         Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
-                "give the nodes a new key for their messages, while everything goes on", maximum=1, changes=True,
-                arguments=("--remote",), example="rotate-key", more=_about_rotation),
+                "replace the cluster's authentication key without downtime", maximum=1, changes=True,
+                arguments=("--remote",), example="rotate-key"),
         Command("timing", _serialized("timing", cluster_timing.timing, "set"), "timing [set [DEADTIME] | off]",
-                "measure which deadtime is safe, and set it on all nodes", maximum=2, changes=True,
-                example="timing set 500ms", more=_about_timing),
-        Command("check", cluster_check.check, "check",
-                "whether machines, files and network are fit for the cluster", maximum=0, example="check",
-                more=_about_check),
+                "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
+        Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,
+                example="check"),
         Command("health", cluster_health.health, "health [--quiet] [--json]",
-                "what is wrong, what may go wrong, and what to do",
-                arguments=("--quiet|--json",), repeat=True, example="health --quiet", more=_about_health),
+                "report problems and risks, with their remedies", arguments=("--quiet|--json",), repeat=True,
+                example="health --quiet"),
         Command("drill", cluster_drill.drill,
                 "drill [--pairs] [--json] [--random HOURS] [--move|--stop|--reset] [NODE…]",
-                "what the loss of each node, link or device would lead to; try one out",
-                complete=value_completion.drill, example="drill", more=_about_drill),
-        Command("fence-setup", fencing_wizard.set_up,
-                "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
-                "find a fencing device, try it out, configure it and switch fencing on", changes=True,
-                complete=value_completion.fencing_parameter, example="fence-setup", more=_about_fencing),
+                "predict or test the loss of a node, link or fence device", complete=value_completion.drill,
+                example="drill"),
+        Command("fence-setup", fencing_wizard.set_up, "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
+                "detect, test and configure a fence device, and enable fencing", changes=True,
+                complete=value_completion.fencing_parameter, example="fence-setup"),
         Command("fence-test", cluster_fence_test.fence_test, "fence-test [--reset NODE]",
-                "ask every fencing device from every node whether it would work", maximum=2,
-                arguments=("--reset", "node"), changes=True, example="fence-test", more=_about_fence_test),
-        Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a command line on all nodes", minimum=1,
-                arguments=("", "node"), repeat=True, example="run 'uptime'", more=_about_running),
-        Command("copy", copy_file, "copy FILE [NODE…]", "give other nodes this node's copy of a file", minimum=1,
+                "test every fence device from every node", maximum=2, arguments=("--reset", "node"), changes=True,
+                example="fence-test"),
+        Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a shell command on all nodes", minimum=1,
+                arguments=("", "node"), repeat=True, example="run 'uptime'"),
+        Command("copy", copy_file, "copy FILE [NODE…]", "copy a file to other nodes", minimum=1,
                 arguments=("file", "node"), repeat=True, example="copy /etc/ha.d/ha.cf"),
-        Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "say where a file differs from this node's",
+        Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "compare a file with its copies on other nodes",
                 minimum=1, arguments=("file", "node"), repeat=True, example="diff /etc/ha.d/ha.cf"),
-        Command("status", status, "status", "service, view, quorum and DC", maximum=0),
+        Command("status", status, "status", "show the controller state, membership, quorum and DC", maximum=0),
         Command("wait_for_startup", wait, "wait_for_startup [SECONDS]", "wait until the cluster is idle", maximum=1,
                 example="wait_for_startup 60"),
     ),
-    below={"remote": "crmsh.levels.remote"},
+    below={"remote": "crmsh.levels.remote_administration"},
 )  # fmt: skip

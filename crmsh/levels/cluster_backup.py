@@ -1,4 +1,4 @@
-"""`crm cluster backup` on one node, and `crm cluster restore` on each machine that is to be a node again."""
+"""`crm cluster backup`, which runs on one node, and `crm cluster restore`, which runs on each node."""
 
 from __future__ import annotations
 
@@ -11,82 +11,86 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from crmsh.levels import console_service
 from crmsh.levels.cluster_join import (
-    clear_up,
-    ending_in_order,
+    clean_exit_on_signal,
     finish,
     has_cluster,
     refuse_findings,
     refuse_running,
+    roll_back_interrupted_join,
 )
-from crmsh.levels.cluster_remote_nodes import refuse_here
-from crmsh.levels.confirmations import has_person, refuse_file, with_answers
-from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
-from host.backups import restoring, survivors, taking
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
+from crmsh.levels.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
+from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.json_documents import Files
+from host.backups import creation, restoring, running_node_detection
 from host.backups.archive import BackupOrigin
-from host.backups.fitting import Fitted, fitted, is_address
-from host.joining import on_corosync
-from host.joining.first_start import RUNS_S_MAX
-from host.joining.machine import other_software, this_machine
+from host.backups.restore_plan import RestorePlan, is_address, plan_restore
+from host.joining import corosync_join
+from host.joining.bootstrap import RUNS_S_MAX
+from host.joining.config_file_transfer import JoinFiles
+from host.joining.host_facts import other_software, this_machine
 from host.joining.messages import Finding
-from host.joining.node_files import JoinFiles
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.backend import BackendError
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.cib_backend import BackendError
+from manage.common.tool_error import Failure
 
-_LOOK_S = 0.2
+_POLL_S = 0.2
 
 
-@with_answers
+@with_confirmation_flags
 def backup(session: ShellSession, arguments: list[str]) -> None:
-    """Write all that the cluster needs to come back into one file."""
-    refuse_here("backup")
-    path, more, is_trial = _read(session, arguments, "backup FILE")
+    """Write everything needed to rebuild the cluster to one archive."""
+    reject_on_remote_node("backup")
+    path, more, is_trial = _parse_arguments(session, arguments, "backup FILE")
     if more:
-        raise CommandError(f"backup: '{more[0]}' is too much: usage: backup FILE")
+        raise CommandError(f"backup: unexpected argument '{more[0]}': usage: backup FILE")
     directories = NodeDirectories.from_environment()
     document = _newest_document(session, directories)
-    taken = taking.take(document, directories)
+    taken = creation.create_backup(document, directories)
     refuse_findings(
-        session, list(taking.lacking(document, taken)), "the backup would not be whole; nothing was written"
+        session, list(creation.missing_secrets(document, taken)), "the backup would be incomplete; nothing was written"
     )
     if is_trial:
         tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
-        session.out("\n".join(str(tops[file.place] / file.name) for file in taken.files))
+        paths = [str(tops[file.place] / file.name) for file in taken.files]
+        session.report(Files(paths), "\n".join(paths))
         return
-    taking.write(taken, path, replaces_any=session.force)
-    session.info(f"{path} has the configuration and {len(taken.files)} files, keys and passwords among them")
-    session.info("keep it on another machine, for root alone; the services' own settings and data are not in it")
+    creation.write(taken, path, replaces_any=session.force)
+    session.info(f"{path} contains the configuration and {len(taken.files)} files, including keys and passwords")
+    session.info(
+        "store the backup on another machine, readable only by root; it does not contain application settings or data"
+    )
 
 
 def _newest_document(session: ShellSession, directories: NodeDirectories) -> Document:
     try:
         state = session.backend.client().state()
     except BackendError:
-        document = taking.stored_document(directories)
-        session.warning("the cluster does not run on this node: another one may have a newer configuration")
+        document = creation.stored_document(directories)
+        session.warning("the cluster is not running on this node: another node may have a newer configuration")
         return document
     if not (state.dc and state.quorate):
-        session.warning("this node has no DC with quorum: another one may have a newer configuration")
+        session.warning("this node has no DC or no quorum: another node may have a newer configuration")
     return Document.from_bytes(session.backend.read(), "the CIB")
 
 
-@with_answers
+@with_confirmation_flags
 def restore(session: ShellSession, arguments: list[str]) -> None:
-    """Make this machine the node of its name in the cluster of a backup."""
-    path, more, is_trial = _read(session, arguments, "restore [-y] FILE [OLD=NEW…]")
-    moved, saved, here = _moved(more), taking.read(path), this_machine()
-    node = fitted(saved, here, moved, str(path))
+    """Restore this machine from a backup, as the node with the same host name."""
+    path, more, is_trial = _parse_arguments(session, arguments, "restore [-y] FILE [OLD=NEW…]")
+    moved, saved, here = _parse_address_changes(more), creation.read(path), this_machine()
+    node = plan_restore(saved, here, moved, str(path))
     made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
-    session.info(f"{path} was made on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
+    session.info(f"{path} was created on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
     directories = NodeDirectories.from_environment()
     entrance = JoinFiles(directories)
     if not is_trial:
-        clear_up(session, entrance)
+        roll_back_interrupted_join(session, entrance)
     refuse_running(session)
     nothing = "nothing was restored"
-    # As its package comes, Corosync runs, and for nobody.
-    others = other_software(but_corosync=node.ring is not None and on_corosync.strangers_conf() is None)
+    # The Corosync package starts the daemon with a default configuration that belongs to no cluster.
+    others = other_software(but_corosync=node.ring is not None and corosync_join.foreign_conf() is None)
     refuse_findings(
         session,
         [
@@ -98,58 +102,68 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
     )
     heard = _survivors(node, here.name)
     if here.name in heard:
-        text = f"another machine called {here.name} runs in this cluster: its services would be started twice"
-        raise CommandError(f"{nothing}: {text}", ("  switch it off first",), exit_codes.UNSAFE)
+        text = f"another machine named {here.name} is running in this cluster, so its resources would run twice"
+        raise CommandError(f"{nothing}: {text}", ("  power that machine off first",), exit_codes.UNSAFE)
     refuse_findings(session, list(_at_old_addresses(node, moved)), nothing)
     if is_trial:
-        session.out(f"{here.name} can be restored from it; {nothing}")
+        session.out(f"{here.name} can be restored from this backup; {nothing}")
         return
-    has_person(session)
-    question = "This machine has the files of a cluster already. Put them away, and take those of the backup?"
+    can_prompt(session)
+    question = "This machine already has cluster files. Move them aside and restore the backup?"
     if has_cluster() and not session.confirm(question):
-        raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
+        raise CommandError("this machine already has cluster files: confirm at the prompt or use -y to move them aside")
     session.info("starting this node")
-    with ending_in_order():
+    with clean_exit_on_signal():
         restoring.restore(node.files, saved.origin, directories, session.info, engine=node.config.engine)
     finish(session, entrance)
     _start_console(session, saved.origin)
-    _tell_what_follows(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
+    _print_next_steps(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
 
 
-def _read(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
-    """The file, what follows it, and whether nothing is to be changed."""
-    refuse_file(session)
-    words = [word for word in arguments if word not in TRY_OUT]
+def _parse_arguments(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
+    """Parse the arguments. Return the backup path, the remaining arguments, and whether this is a dry run."""
+    require_live_cib(session)
+    words = [word for word in arguments if word not in DRY_RUN_OPTIONS]
     unknown = [word for word in words if word.startswith("-")]
     if unknown or not words:
         raise CommandError(f"{f'unknown option {unknown[0]!r}' if unknown else 'the file is missing'}: usage: {usage}")
     if os.geteuid() != 0 and not os.access(NodeDirectories.from_environment().state, os.W_OK):
-        raise CommandError("a backup holds the cluster's keys: this is for root", rc=exit_codes.NO_PERMISSION)
+        raise CommandError(
+            "only root can create or restore a backup, because it contains the cluster's keys",
+            rc=exit_codes.NO_PERMISSION,
+        )
     return Path(words[0]).expanduser(), words[1:], session.dry_run or len(words) < len(arguments)
 
 
-def _moved(words: list[str]) -> dict[str, str]:
+def _parse_address_changes(words: list[str]) -> dict[str, str]:
     moved: dict[str, str] = {}
     for word in words:
         old, _, new = word.partition("=")
         if not (is_address(old) and is_address(new)):
-            raise CommandError(f"restore: '{word}': expected a node's old and new address, as 10.0.0.1=10.0.1.1")
+            raise CommandError(f"restore: '{word}': expected a node's old and new address, such as 10.0.0.1=10.0.1.1")
         if old in moved or new in moved.values():
-            raise CommandError(f"restore: '{word}': expected each address once")
+            raise CommandError(f"restore: '{word}': each address may be given only once")
         moved[old] = new
     return moved
 
 
-def _survivors(node: Fitted, here: str) -> dict[str, bool]:
-    """The nodes that run, and whether they have quorum."""
+def _survivors(node: RestorePlan, here: str) -> dict[str, bool]:
+    """Return the nodes that are still running, each mapped to whether it has quorum."""
     if node.ring is None:
-        return {name: beat.quorate for name, beat in survivors.heard(node.config, node.keys).items()}
-    return survivors.on_ring(node.config, {name: its for name, its in node.ring.addresses.items() if name != here})
+        return {
+            name: beat.quorate
+            for name, beat in running_node_detection.listen_for_heartbeats(node.config, node.keys).items()
+        }
+    return running_node_detection.running_corosync_nodes(
+        node.config, {name: its for name, its in node.ring.addresses.items() if name != here}
+    )
 
 
-def _at_old_addresses(node: Fitted, moved: Mapping[str, str]) -> Iterator[Finding]:
-    for address in survivors.answering(node.config, (old for old in moved if old not in moved.values())):
-        yield Finding(f"a node still runs at the old address {address}", "switch it off first")
+def _at_old_addresses(node: RestorePlan, moved: Mapping[str, str]) -> Iterator[Finding]:
+    for address in running_node_detection.reachable_addresses(
+        node.config, (old for old in moved if old not in moved.values())
+    ):
+        yield Finding(f"a node still runs at the old address {address}", "power it off first")
 
 
 def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
@@ -157,10 +171,12 @@ def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
         if origin.has_console:
             console_service.enable(session, [])
     except Failure as error:
-        session.warning(f"{origin.node} had a web console, which does not start here: {error.text}")
+        session.warning(
+            f"the web console was enabled on {origin.node}, but cannot be started on this node: {error.text}"
+        )
 
 
-def _tell_what_follows(
+def _print_next_steps(
     session: ShellSession, others: list[str], heard: Mapping[str, bool], origin: BackupOrigin
 ) -> None:
     missing = [name for name in others if name not in heard]
@@ -168,19 +184,24 @@ def _tell_what_follows(
     if running or not missing:
         _wait_for_dc(session)
     if running:
-        session.info(f"this node has joined {', '.join(running)}: the configuration that runs there stays in force")
+        session.info(f"this node has joined {', '.join(running)} and uses the running cluster's configuration")
         if not cluster_options(Document.from_bytes(session.backend.read(), "the CIB")).maintenance_mode:
             return
     if missing:
-        session.info(f"enter the same on {', '.join(missing)}")
+        session.info(f"run the same command on {', '.join(missing)}")
     if origin.tickets:
-        session.warning(f"no ticket is restored, as another site may have it by now: {', '.join(origin.tickets)}")
-    session.info("the cluster is in maintenance: nothing is started, and nobody is fenced")
-    session.info("when all nodes and the services' data are back, and the old machines are off: crm maintenance off")
+        session.warning(
+            f"tickets were not restored, because another site may hold them by now: {', '.join(origin.tickets)}"
+        )
+    session.info("the cluster is in maintenance mode: no resource is started and no node is fenced")
+    session.info(
+        "when all nodes and application data are restored and the old machines are powered off, run: crm "
+        "maintenance off"
+    )
 
 
 def _wait_for_dc(session: ShellSession) -> None:
-    """So that the next command of a script finds a cluster."""
+    """Wait for a DC and quorum, so that the next command in a script finds a working cluster."""
     until = time.monotonic() + RUNS_S_MAX
     while time.monotonic() < until:
         try:
@@ -189,5 +210,7 @@ def _wait_for_dc(session: ShellSession) -> None:
                 return
         except BackendError:
             pass  # the controller is starting
-        time.sleep(_LOOK_S)
-    raise CommandError(f"this node is restored, and has no DC after {RUNS_S_MAX:.0f} s: 'heartbeat status' says why")
+        time.sleep(_POLL_S)
+    raise CommandError(
+        f"this node is restored, but has no DC after {RUNS_S_MAX:.0f} s: run 'heartbeat status' for the reason"
+    )

@@ -1,4 +1,4 @@
-"""`crm cluster check`: whether machines and network are fit for the cluster, here and as the members see each other."""
+"""`crm cluster check`: check the nodes and the network, both locally and from every member."""
 
 from __future__ import annotations
 
@@ -7,32 +7,39 @@ import time
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from crmd.client import ClientError
-from crmd.remote_access.authority_fetch import is_in_use
-from crmsh.levels.cluster_remote_nodes import refuse_here
-from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.addresses import is_link_local, on_device
+from crmd.remote_access.certificate_fetch import is_in_use
+from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
+from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.file_changes import NodeNow
-from host.health.members_alike import Aspect, compare, refused_nodes
-from host.joining import shared_authority
+from heartbeat.ip_addresses import is_link_local, on_device
+from host.health.node_consistency import Aspect, compare, refused_nodes
+from host.joining import ca_distribution
+from host.joining.host_facts import addresses_of, interfaces, other_software
 from host.joining.join_checks import about_resolving
-from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
-from host.joining.whole_packets import AddressPair, about_packets
-from ipc.directories import NodeDirectories
-from manage.actions.watchdog_fencing import about_watchdogs
-from manage.backend import BackendError
-from manage.ground.remedy import Remedy
-from manage.status.finding import RISK, WELL, WRONG
-from manage.status.finding import Finding as Line
+from host.joining.mtu_check import AddressPair, about_packets
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.watchdog_fencing import check_fencing_watchdogs
+from manage.cib_backend import BackendError
+from manage.common.suggested_fix import Remedy
+from manage.status.health_finding import RISK, WELL, WRONG
+from manage.status.health_finding import Finding as Line
+
+
+class CheckFindings(Struct, frozen=True):
+    """The results of checking the nodes, their files and the network."""
+
+    findings: list[Line]
 
 
 def check(session: ShellSession, arguments: list[str]) -> None:
-    """One line for each thing that is not as it should be, with what puts it right."""
+    """Print one line for each check, with a remedy for each problem."""
     config = NodeDirectories.from_environment().config
-    refuse_here("check")
+    reject_on_remote_node("check")
     begun = time.monotonic()
     try:
         told = session.backend.client().change_files(None, trial=True)
@@ -49,38 +56,41 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     on_corosync = own is not None and own.ring is not None
     subjects = [
         *compare(told.members, off, took_ms),
-        Aspect("no node is refused", tuple(refused.values())),
-        Aspect("whole packets get through from here", _converted(about_packets(_ways(own, others)))),
-        Aspect("the nodes' names lead to them from here", _converted(_names(here, others))),
+        Aspect("no node is rejected by the cluster", tuple(refused.values())),
+        Aspect(
+            "full-size packets from this node reach the other nodes",
+            _converted(about_packets(_address_pairs(own, others))),
+        ),
+        Aspect("node names resolve to the correct addresses on this node", _converted(_names(here, others))),
         Aspect("no other cluster software is on this machine", _converted(other_software(but_corosync=on_corosync))),
     ]
-    watchdogs = about_watchdogs(session.backend.parsed(), told.members)
+    watchdogs = check_fencing_watchdogs(session.backend.parsed(), told.members)
     if problems := tuple(replace(each, level=WRONG) if each.level == RISK else each for each in watchdogs):
         subjects.append(Aspect("watchdog fencing works", problems))
     if is_in_use(session.backend.parsed()):
-        lacking = _converted(shared_authority.compare(config, [member.node for member in told.members]))
+        lacking = _converted(ca_distribution.compare(config, [member.node for member in told.members]))
         subjects.append(Aspect("all members have the certificate for remote nodes", lacking))
     lines = [line for subject in subjects for line in subject.findings or [Line(WELL, subject.well)]]
-    session.out("\n".join(finding.line(int(time.time())) for finding in lines))
+    session.report(CheckFindings(lines), "\n".join(finding.line(int(time.time())) for finding in lines))
     count = sum(finding.level in (WRONG, RISK) for finding in lines)
     if count:
-        raise CommandError(
-            "one thing is not as it should be" if count == 1 else f"{count} things are not as they should be"
-        )
+        raise CommandError("1 problem found" if count == 1 else f"{count} problems found")
 
 
 def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
-    """Convert the results of checks that `crm cluster join` also runs."""
+    """Convert problems found by the preflight checks of `crm cluster join` into output lines for `crm cluster
+    check`.
+    """
     return tuple(
         Line(WRONG if each.refuses else RISK, each.text, Remedy("", (), each.remedy) if each.remedy else None)
         for each in problems
     )
 
 
-def _ways(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
-    """From each interface of this machine to the address that a member has in the same network.
+def _address_pairs(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
+    """Pair each local interface with the other members' addresses in the same subnet.
 
-    Every interface is in the link-local one: there it is the link of the same name that counts.
+    Link-local addresses all share one subnet, so they are matched by the name of the cluster link instead.
     """
     here = list(interfaces())
     named = {link.name for link in own.all_links} if own is not None else set()

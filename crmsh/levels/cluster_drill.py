@@ -1,4 +1,4 @@
-"""`crm cluster drill`: what each loss would lead to; `cluster_real_drill` brings one about."""
+"""`crm cluster drill`: predict the effect of each possible failure, or dispatch to a random or live drill."""
 
 from __future__ import annotations
 
@@ -7,22 +7,21 @@ import shlex
 import time
 from typing import TYPE_CHECKING
 
-import msgspec
-
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.invocation.json_output import json_text
+from crmsh.levels.command_framework import CommandError, ShellSession
 from ipc import exit_codes
-from ipc.on_demand import on_demand
-from manage.drill import text
-from manage.drill.evidence import gather
-from manage.drill.forecast import Forecaster, some
-from manage.ground.errors import did_you_mean
-from manage.status.finding import WRONG
+from ipc.lazy_import import on_demand
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.drill import forecast_output
+from manage.drill.failover_forecast import Forecaster, abbreviated_list
+from manage.drill.forecast_inputs import gather
+from manage.status.health_finding import WRONG
 
 if TYPE_CHECKING:
-    from crmsh.levels import cluster_drill_random, cluster_real_drill
+    from crmsh.levels import cluster_drill_live, cluster_drill_random
 else:
     cluster_drill_random = on_demand("crmsh.levels.cluster_drill_random")
-    cluster_real_drill = on_demand("crmsh.levels.cluster_real_drill")
+    cluster_drill_live = on_demand("crmsh.levels.cluster_drill_live")
 
 _FLAGS = ("--pairs", "--json")
 _ACCEPT = "--accept"
@@ -32,40 +31,51 @@ _LARGE_BYTES = 1 << 20
 
 
 def drill(session: ShellSession, arguments: list[str]) -> None:
-    """Foretell all losses, or that of the nodes that are named."""
+    """Predict the effect of each possible failure, such as a lost node or link, or of losing the named nodes
+    together.
+    """
     if any(word.partition("=")[0] in _AT_RANDOM for word in arguments):
         cluster_drill_random.drill_at_random(session, arguments)
         return
     if any(word.partition("=")[0] in _FOR_REAL for word in arguments):
-        cluster_real_drill.drill(session, arguments)
+        cluster_drill_live.drill(session, arguments)
         return
     accepted, arguments = _without_accepted(arguments)
     if unknown := [word for word in arguments if word.startswith("-") and word not in _FLAGS]:
         expected = ", ".join((*_FLAGS, _ACCEPT, *_AT_RANDOM, *_FOR_REAL[:-1]))
-        raise CommandError(f"drill: unknown word '{unknown[0]}': expected {expected} or names of nodes")
+        raise CommandError(f"drill: unknown option '{unknown[0]}': expected {expected} or node names")
     now = int(time.time())
     if len(session.backend.read()) > _LARGE_BYTES and not session.interactive:
-        os.nice(10)  # the daemons of this node go first
+        os.nice(10)  # give priority to the cluster daemons
     forecaster = Forecaster(session.backend.parsed(), gather(session.backend), now)
     if named := [_online(forecaster, word) for word in arguments if word not in _FLAGS]:
-        loss = forecaster.of_nodes(*dict.fromkeys(named))
-        session.out(_json(loss) if "--json" in arguments else "\n".join(text.details(loss, now)))
+        loss = forecaster.predict_node_loss(*dict.fromkeys(named))
+        session.report(
+            loss, json_text(loss) if "--json" in arguments else "\n".join(forecast_output.details(loss, now))
+        )
         losses = [loss]
     else:
         forecast = forecaster.forecast(pairs=True if "--pairs" in arguments else None)
-        session.out(_json(forecast) if "--json" in arguments else "\n".join(text.table(forecast)))
+        session.report(
+            forecast, json_text(forecast) if "--json" in arguments else "\n".join(forecast_output.table(forecast))
+        )
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):
-        session.warning(f"drill: {_ACCEPT} '{name}' has no effect, because the forecast has no such single loss")
+        session.warning(
+            f"drill: {_ACCEPT} '{name}' has no effect, because it does not match any single node, link "
+            "or device failure that the drill simulated"
+        )
     if wrong := [each.title for each in losses if each.level == WRONG and each.title not in accepted]:
         options = (word for title in (*sorted(accepted), *wrong) for word in (_ACCEPT, title))
         command = shlex.join(["crm", "cluster", "drill", *arguments, *options])
-        hint = f"To accept these risks and get exit code 1 only for other losses, run: {command}"
-        raise CommandError(f"not every service would survive the loss of {some(wrong)}", () if named else (hint,))
+        hint = f"To accept these risks, so that they no longer cause exit code 1, run: {command}"
+        raise CommandError(
+            f"not every service would survive the loss of {abbreviated_list(wrong)}", () if named else (hint,)
+        )
 
 
 def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
-    """Return the losses that --accept names, and the other arguments."""
+    """Split the arguments into the failure scenarios named with --accept and the remaining arguments."""
     accepted, others, words = set(), [], iter(arguments)
     for word in words:
         option, has_value, value = word.partition("=")
@@ -74,7 +84,10 @@ def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
             continue
         value = value if has_value else next(words, "")
         if not value.strip() or value.startswith("-"):
-            raise CommandError(f"drill: {_ACCEPT} needs a loss from the first column, such as 'link eth0'")
+            raise CommandError(
+                f"drill: {_ACCEPT} needs the name of a simulated failure, such as 'link eth0'. The names "
+                "are in the first column of the drill's output"
+            )
         accepted.add(value)
     return accepted, others
 
@@ -82,10 +95,8 @@ def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
 def _online(forecaster: Forecaster, name: str) -> str:
     found = next((each for each in (*forecaster.nodes, *forecaster.guests) if each.lower() == name.lower()), None)
     if found is None:
-        near = did_you_mean(name, forecaster.nodes) or f"; these are: {some(forecaster.nodes, 8) or 'none'}"
-        raise CommandError(f"drill: '{name}' is no member or remote node that is online{near}", rc=exit_codes.NO_SUCH)
+        near = (
+            did_you_mean(name, forecaster.nodes) or f"; online nodes: {abbreviated_list(forecaster.nodes, 8) or 'none'}"
+        )
+        raise CommandError(f"drill: '{name}' is not an online cluster node or remote node{near}", rc=exit_codes.NO_SUCH)
     return found
-
-
-def _json(value: object) -> str:
-    return msgspec.json.format(msgspec.json.encode(value)).decode()

@@ -1,4 +1,4 @@
-"""`crm cluster fence-test`: whether every node could be fenced, found out by asking, or by really doing it."""
+"""`crm cluster fence-test`: check that every node can be fenced, by querying devices or by rebooting a node."""
 
 from __future__ import annotations
 
@@ -6,28 +6,28 @@ import time
 
 from msgspec.structs import replace
 
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import wait_until_idle
-from manage.actions.asking_devices import FencingTest, ask_all_devices, known_node, too_slow
-from manage.actions.editing import ActionError
-from manage.actions.fencing_now import fence_now
-from manage.backend import own_name
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.command_progress import wait_until_idle
+from crmsh.levels.confirmations import can_prompt
+from manage.actions.edit_configuration import ActionError
+from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
+from manage.actions.fence_node import fence_now
+from manage.cib_backend import own_name
 from manage.simulation.node_loss import loss_of
 from stonith.device import is_same_node
 
-_HEAD = ("device", "asked on", "about", "answer", "took")
+_HEAD = ("device", "tested from", "target", "result", "time")
 _RESET = "--reset"
 
 
 def fence_test(session: ShellSession, arguments: list[str]) -> None:
-    """Ask all devices from all members; with `--reset NODE` reset that node if all is well."""
+    """Query all fence devices from all members. With `--reset NODE`, also reboot that node if it is safe."""
     if arguments and (len(arguments) != 2 or arguments[0] != _RESET):
-        raise CommandError(f"expected nothing, or {_RESET} NODE with the whole name of the node")
+        raise CommandError(f"expected no arguments, or {_RESET} NODE with the full node name")
     target = known_node(session.backend, arguments[1]) if arguments else ""
-    found = ask_all_devices(session.backend, lambda member: session.info(f"asking the devices from {member}"))
-    session.out("\n".join(table(found)))
-    for sentence in (*found.consequences, *too_slow(found, session.backend.parsed()), *_left_open(found)):
+    found = check_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
+    session.report(found, "\n".join(table(found)))
+    for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *_unverified(found)):
         session.warning(sentence)
     if target:
         _reset(session, target, found)
@@ -38,7 +38,7 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
 
 
 def table(found: FencingTest) -> list[str]:
-    """A line for each answer, in columns."""
+    """Format the test results as table rows."""
     rows = [_HEAD]
     for member, told in found.answers.items():
         for each in told:
@@ -51,42 +51,48 @@ def table(found: FencingTest) -> list[str]:
     return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 
 
-def _left_open(found: FencingTest) -> list[str]:
-    """What the test could not find out."""
-    told = [f"{member} asked no device: {reason}" for member, reason in found.unasked.items()]
+def _unverified(found: FencingTest) -> list[str]:
+    """Return warnings about everything that the test could not verify."""
+    told = [f"no device was tested from {member}: {reason}" for member, reason in found.unasked.items()]
     if len(found.answers) == 1:
         (member,) = found.answers
-        told.append(f"only {member} could ask, and no node fences itself: whether {member} can be fenced is not known")
-    return told + [f"{device} is stopped, and so not used for fencing" for device in found.stopped]
+        told.append(
+            f"cannot verify that {member} can be fenced: it was the only node that ran the test, and a node "
+            "does not fence itself"
+        )
+    return told + [f"{device} is stopped, so it is not used for fencing" for device in found.stopped]
 
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
-    """The real thing, unless it would do more than move services."""
+    """Test fencing by rebooting `target`.
+
+    Refuse if the reboot would cause more disruption than a failover of that node's resources.
+    """
     loss = loss_of(session.backend.read(), target)
     against = list(loss.unwanted)
     if target == own_name(session.backend):
-        against.insert(0, "it is the node where you are: nobody would tell you the outcome")
+        against.insert(0, "you are running this command on the node to be reset, so you would not see the result")
     if target in found.out_of_reach or not _is_reached(found, target):
-        against.insert(0, f"no device answered for {target}")
+        against.insert(0, f"no fence device responded for {target}")
     session.out(
         "\n".join(
             [f"when {target} is reset, the cluster will", *(f"  {each}" for each in loss.plans or ["move nothing"])]
         )
     )
     if against and not session.force:
-        text = f"{target} is not reset: more would happen than that services move (-F does it all the same)"
+        text = f"{target} was not reset because that is not safe (-F resets it anyway)"
         raise CommandError(text, tuple(f"  {each}" for each in against))
-    if not _is_meant(session, target):
-        raise CommandError(f"{target} was not reset: type its whole name when asked, or use -y")
+    if not _is_confirmed(session, target):
+        raise CommandError(f"{target} was not reset: type its full name at the prompt, or use -y")
     begun = time.monotonic()
     outcome = _fence(session, target)
     session.out(f"{outcome}, in {time.monotonic() - begun:.1f}s")
     wait_until_idle(session)
-    session.out("the cluster has recovered what ran there")
+    session.out("the cluster has recovered the node's resources")
 
 
 def _fence(session: ShellSession, target: str) -> str:
-    """Have a node reset; what is told of it. Raises CommandError."""
+    """Fence a node and return a description of the result. Raise CommandError on failure."""
     try:
         return fence_now(session.backend, target, lambda: wait_until_idle(session))
     except ActionError as error:
@@ -97,11 +103,11 @@ def _is_reached(found: FencingTest, target: str) -> bool:
     return any(each.ok and is_same_node(each.target, target) for told in found.answers.values() for each in told)
 
 
-def _is_meant(session: ShellSession, target: str) -> bool:
-    """Whether somebody who saw what follows wants it."""
+def _is_confirmed(session: ShellSession, target: str) -> bool:
+    """Return whether the user confirms the reset, by typing the node name or with -y or -F."""
     if session.force or session.agree:
         return True
-    if session.decline or not has_person(session) or not session.interactive:
+    if session.decline or not can_prompt(session) or not session.interactive:
         return False
     assert session.ask is not None
-    return session.ask("Type the name of the node to have it reset: ").strip() == target
+    return session.ask("Type the name of the node to reset it: ").strip() == target

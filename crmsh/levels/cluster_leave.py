@@ -1,4 +1,4 @@
-"""`crm cluster leave` on a node that is to be none any more, and `crm cluster address` for one that has moved."""
+"""`crm cluster leave`, which removes this node, and `crm cluster address`, which updates a node's address."""
 
 from __future__ import annotations
 
@@ -6,86 +6,91 @@ from functools import partial
 
 from cib.configuration import voters
 from crmd.client import ClientError
-from crmd.remote_access.machines import is_remote_machine
+from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.levels import cluster_on_corosync, cluster_remote_nodes
-from crmsh.levels.confirmations import has_person, with_answers
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import wait_until_idle
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.command_progress import wait_until_idle
+from crmsh.levels.confirmations import can_prompt, with_confirmation_flags
 from heartbeat.config.ha_cf_values import BadValue, host
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
-from host.corosync import here
-from host.corosync.rollout import Rollout
-from host.joining.node_removal import leave_for_good
-from ipc.directories import NodeDirectories
-from manage.actions.editing import edit
+from host.corosync import local_corosync
+from host.corosync.config_rollout import Rollout
+from host.joining.node_removal import leave_cluster
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.edit_configuration import edit
 from manage.actions.nodes import change_attribute, remove_node
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
-from manage.backend import BackendError, own_name
-from manage.status.activity import running_on
+from manage.cib_backend import BackendError, own_name
+from manage.status.queries import running_on
 
 
 def change_files(session: ShellSession, change: FileChange) -> None:
-    """Have all members change their files, and go on with them. Raises BackendError."""
+    """Apply a change to the configuration files of all members and reload them. Raise BackendError on failure."""
     try:
         session.backend.client().change_files(change)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-@with_answers
+@with_confirmation_flags
 def leave(session: ShellSession, arguments: list[str]) -> None:
-    """Move away what runs here, and take this machine out of the cluster for good."""
+    """Move this node's resources away and remove the node from the cluster permanently."""
     if arguments:
-        raise CommandError(f"leave: '{arguments[0]}' is not understood: expected -y or -F; it is about this node alone")
+        raise CommandError(
+            f"leave: unexpected argument '{arguments[0]}': expected -y or -F; the command removes only the local node"
+        )
     if is_remote_machine(NodeDirectories.from_environment().config):
         cluster_remote_nodes.leave(session)
         return
     name = own_name(session.backend)
     known = list(voters(session.backend.parsed()))
     if known == [name]:
-        raise CommandError(f"{name} is the only node: 'crm cluster stop' ends the cluster")
+        raise CommandError(f"{name} is the only node and cannot leave: run 'crm cluster stop' to stop the cluster")
     if not session.force:
         refuse_loss_of_fencing(session.backend.parsed(), [name])
-    has_person(session)
-    if not session.confirm(f"Move away what runs on {name}, and take it out of the cluster for good?"):
-        raise CommandError("nothing was done: say yes, or use -y")
-    on_corosync = here.is_engine()
+    can_prompt(session)
+    if not session.confirm(f"Move all resources off {name} and remove it from the cluster permanently?"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
+    on_corosync = local_corosync.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
     if name in known:
-        empty(session, name, session.force)
+        evacuate_node(session, name, session.force)
         edit(session.backend, partial(remove_node, name=name), session.force)
     if on_corosync:
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
-        cluster_on_corosync.tell_off(session, rollout.off)
+        cluster_on_corosync.warn_offline_nodes(session, rollout.off)
     else:
         change_files(session, RemoveNode(name))
-    leave_for_good(NodeDirectories.from_environment())
-    session.info(f"{name} belongs to no cluster any more")
+    leave_cluster(NodeDirectories.from_environment())
+    session.info(f"{name} has left the cluster")
 
 
-def empty(session: ShellSession, name: str, force: bool) -> None:
-    """Move resources away. Raises CommandError where one stays, but for `force`; then the node stays, too."""
+def evacuate_node(session: ShellSession, name: str, force: bool) -> None:
+    """Put a node in standby and wait for its resources to move.
+
+    If a resource remains and `force` is not set, end the standby and raise CommandError.
+    """
     change_attribute(session.backend, name, "standby", "on", "reboot")
     try:
         wait_until_idle(session)
         left = running_on(session.read_cib(), name)
         if left and not force:
-            raise CommandError(f"{', '.join(left)} can run nowhere else: -F stops them for good")
+            raise CommandError(f"cannot move {', '.join(left)} to another node: use -F to stop these resources instead")
     except BaseException:
         change_attribute(session.backend, name, "standby", None, "reboot")
         raise
 
 
 def address(session: ShellSession, arguments: list[str]) -> None:
-    """A node has another address than before: have all members know it."""
+    """Update a node's address on all members."""
     try:
         old, new = map(host, arguments)
     except BadValue as error:
         raise CommandError(f"address: '{error.value}': expected {error.expected}") from None
-    if here.is_engine():
+    if local_corosync.is_engine():
         cluster_on_corosync.address(session, old, new)
         return
     change_files(session, MoveAddress(old, new))
-    session.info(f"all members have {new} in the place of {old}")
+    session.info(f"all members now use {new} instead of {old}")

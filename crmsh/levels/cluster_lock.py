@@ -6,15 +6,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from crmd.client import Client, ClientError
-from crmd.remote_access.machines import is_remote_machine
-from crmsh.levels.framework import CommandError, ShellSession
+from crmd.remote_access.remote_node_certificates import is_remote_machine
+from crmsh.levels.command_framework import CommandError, ShellSession
 from host.joining.membership_lock import MembershipLock, pause
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 
 @contextmanager
 def locked(session: ShellSession, command: str) -> Iterator[None]:
-    """Wait for joins and similar commands, and hold them off meanwhile. Raises CommandError."""
+    """Hold the lock that serialises `crm cluster join` and similar commands, for the duration of a `with` block.
+
+    Wait if another command holds it. Raises CommandError.
+    """
     directories = NodeDirectories.from_environment()
     lock = MembershipLock(f"'crm cluster {command}'", lambda: Client.connect(directories))
     try:

@@ -1,4 +1,4 @@
-"""What `crm cluster` does about remote nodes: their daemon, the end of a join, leaving, and removing one."""
+"""The `crm cluster` commands for remote nodes: service control, joining, leaving and removal."""
 
 from __future__ import annotations
 
@@ -8,42 +8,42 @@ from functools import partial
 
 from cib.configuration import remote_nodes
 from cib.tree.xml import children, descendants
-from cib.typed.status_view import remote_state
+from cib.typed_views.status_view import remote_state
 from crmd.client import ClientError
-from crmd.remote_access.machines import is_remote_machine
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.waiting import wait_until_idle
-from host.joining import remote_service
+from crmd.remote_access.remote_node_certificates import is_remote_machine
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.command_progress import wait_until_idle
+from crmsh.levels.confirmations import can_prompt
+from host.joining import remoted_control
 from host.joining.messages import RemoteOffer
-from host.joining.node_removal import put_away_remote
-from host.joining.remote_side import remote_names
-from ipc.directories import NodeDirectories
-from manage.actions.editing import edit
-from manage.actions.nodes import forget_node_status, remove_node
-from manage.actions.parameters import find_resource, set_parameter
-from manage.backend import BackendError
-from manage.configuration.removing import remove_object
+from host.joining.node_removal import deconfigure_remote
+from host.joining.remote_node_admission import remote_names
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.edit_configuration import edit
+from manage.actions.nodes import delete_node_status, remove_node
+from manage.actions.resource_parameters import find_resource, set_parameter
+from manage.cib_backend import BackendError
+from manage.configuration.delete_objects import remove_object
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 
 CONNECTED_S = 20.0
 _OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeout", "remote-allow-migrate")
 
 
-def is_this_machine() -> bool:
+def runs_on_remote_node() -> bool:
     """Whether this machine is a remote node."""
     return is_remote_machine(NodeDirectories.from_environment().config)
 
 
-def refuse_here(command: str) -> None:
-    """Raise CommandError on a remote machine."""
-    if is_this_machine():
-        raise CommandError(f"{command}: this machine is a remote node: enter it on a member of the cluster")
+def reject_on_remote_node(command: str) -> None:
+    """Raise CommandError if this machine is a remote node."""
+    if runs_on_remote_node():
+        raise CommandError(f"{command}: this machine is a remote node: run the command on a cluster node")
 
 
-def among(session: ShellSession, names: list[str]) -> list[str]:
-    """Those that are remote nodes; none where the cluster can't be asked."""
+def filter_remote_nodes(session: ShellSession, names: list[str]) -> list[str]:
+    """Return the remote nodes among `names`, or an empty list if the cluster is unreachable."""
     try:
         remotes = remote_names(session.backend.parsed())
     except BackendError:
@@ -51,27 +51,28 @@ def among(session: ShellSession, names: list[str]) -> list[str]:
     return [name for name in names if name in remotes]
 
 
-def serve(session: ShellSession, action: str) -> None:
-    """On the machine: start, stop, restart, enable or disable."""
+def control_service(session: ShellSession, action: str) -> None:
+    """Start, stop, restart, enable or disable the remote node daemon on this machine."""
     directories = NodeDirectories.from_environment()
     if action in ("stop", "restart"):
-        remote_service.stop(directories)
+        remoted_control.stop(directories)
         session.out("this remote node is stopped")
     if action in ("start", "restart"):
-        remote_service.start(directories)
-        session.out("this remote node runs, and waits for its cluster to connect")
-    if action in ("enable", "disable") and not remote_service.enable(action == "enable"):
+        remoted_control.start(directories)
+        session.out("this remote node is running and waiting for the cluster to connect")
+    if action in ("enable", "disable") and not remoted_control.enable(action == "enable"):
         raise CommandError(
-            "nothing here starts the node with the machine: systemd does not run it, or has no unit for it"
+            "cannot change whether this remote node starts at boot: systemd is not running or has no unit for it"
         )
 
 
-def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
-    """On the machine: wait a little for the cluster to connect, and say how it stands."""
+def report_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
+    """Wait briefly for the cluster to connect to this new remote node, and report the result."""
     if not offer.is_connected:
         setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
         session.info(
-            f"this machine is the guest {offer.node} of {cluster} once the resource it runs in has '{setting}'"
+            f"this machine becomes the guest node {offer.node} of {cluster} when you add '{setting}' to "
+            "the resource that runs this virtual machine"
         )
         return
     until = time.monotonic() + CONNECTED_S
@@ -83,37 +84,49 @@ def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None
                 return
         time.sleep(0.2)
     session.warning(
-        f"{cluster} knows this machine as {offer.node}, and has not connected yet: 'crm status' there says why"
+        f"this machine is registered in {cluster} as {offer.node}, but is not connected yet: run 'crm "
+        "status' on a cluster node for the reason"
     )
 
 
 def leave(session: ShellSession) -> None:
-    """On the machine, which can't change the configuration."""
-    has_person(session)
-    if not session.confirm("Move away what runs on this remote node, and take its certificate away for good?"):
-        raise CommandError("nothing was done: say yes, or use -y")
-    put_away_remote(NodeDirectories.from_environment())
-    session.info("this machine belongs to no cluster any more; if that still lists it: 'crm cluster remove NODE' there")
+    """Stop this remote node and remove its certificate. A remote node cannot remove itself from the CIB."""
+    can_prompt(session)
+    if not session.confirm("Move all resources off this remote node and remove its certificate permanently?"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
+    deconfigure_remote(NodeDirectories.from_environment())
+    session.info(
+        "this machine has left the cluster; if it is still listed, run 'crm cluster remove NODE' on a cluster node"
+    )
 
 
-def forget(session: ShellSession, name: str, force: bool) -> None:
-    """Take a node on which nothing runs out of configuration and status. Its certificate is worthless then."""
+def remove_remote_node(session: ShellSession, name: str, force: bool) -> None:
+    """Remove a remote node that runs no resources from the CIB's configuration and status.
+
+    The cluster then no longer accepts the node's certificate.
+    """
     known = remote_nodes(session.backend.parsed()).get(name)
     if known is not None and not known.launcher and session.backend.live and not session.dry_run:
-        # While it is configured: the cluster takes leave of the machine, and has no reason to fence it.
+        # Stop the connection while it is still configured, so that the node disconnects cleanly and is not fenced.
         edit(session.backend, partial(_stop_connection, name=name), force)
         wait_until_idle(session)
         if not force and (holders := active_nodes(session.read_cib(), name)):
-            text = f"the connection to {name} does not stop on {holders[0]}: 'crm status' says why"
-            raise CommandError(f"{text}; -F removes it all the same")
+            text = f"the connection resource of {name} did not stop on {holders[0]}: run 'crm status' for the reason"
+            raise CommandError(f"{text}, or use -F to remove the node anyway")
     if known is not None:
         edit(session.backend, partial(_disconnect, name=name, launcher=known.launcher), force)
         if session.backend.live and not session.dry_run:
             wait_until_idle(session)
+    if session.backend.live and not session.dry_run:
+        # Members in standby or offline keep the connection's history. The scheduler would infer a node from that
+        # history, and fence the node once it has no status.
+        session.backend.client().cleanup(name, refresh=True)
     edit(session.backend, partial(_remove_entry, name=name), force)
-    forget_node_status(session.backend, name, name)
+    delete_node_status(session.backend, name, name)
     if not session.dry_run:
-        session.info(f"{name} is no node any more, and its certificate is worthless; there: 'crm cluster leave'")
+        session.info(
+            f"{name} was removed and its certificate is no longer valid; run 'crm cluster leave' on that machine"
+        )
 
 
 def _stop_connection(copy: WorkingCopy, name: str) -> None:
@@ -121,7 +134,11 @@ def _stop_connection(copy: WorkingCopy, name: str) -> None:
 
 
 def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
-    """The resource that a guest runs in stays, and runs on."""
+    """Remove a remote node's connection resource from the configuration.
+
+    For a guest node, `launcher` is the resource that runs the guest, such as a virtual machine. It keeps running, and
+    only the attributes that make it a guest node are removed.
+    """
     if not launcher:
         remove_object(copy, find_resource(copy, name), force=True)
         return

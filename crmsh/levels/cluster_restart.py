@@ -6,21 +6,22 @@ import os
 from collections.abc import Sequence
 
 from crmd.client import ClientError
-from crmsh.levels.framework import CommandError, ShellSession
-from host.corosync import here
-from host.restarting.facts import corosync_start_errors, gather
+from crmsh.levels.command_framework import CommandError, ShellSession
+from host.corosync import local_corosync
+from host.restarting.cluster_facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
-from manage.actions.other_nodes import is_here
-from manage.backend import BackendError
+from manage.actions.run_on_nodes import is_local_node
+from manage.cib_backend import BackendError
 
 
 def check(session: ShellSession, nodes: Sequence[str]) -> bool:
-    """Raise CommandError if restarting `nodes` (default: this node) would cost membership, quorum or fencing.
+    """Check that `nodes` (default: this node) can be restarted without losing membership, quorum or fencing.
 
-    Return False if the cluster cannot be reached from here, so that the nodes have to check for themselves.
+    Return True if they can, and raise CommandError if not. Return False if the cluster is unreachable from here; the
+    check must then be run on each of those nodes.
     """
-    own, on_corosync = os.uname().nodename, here.is_engine()
-    names = [own if is_here(name) else name for name in nodes] or [own]
+    own, on_corosync = os.uname().nodename, local_corosync.is_engine()
+    names = [own if is_local_node(name) else name for name in nodes] or [own]
     try:
         facts = gather(session.backend.client())
     except (BackendError, ClientError):

@@ -1,20 +1,21 @@
-"""The configure level: the working copy of the configuration, its commands and objects."""
+"""The `configure` level, which edits a working copy of the configuration."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.resource import LEVEL as RESOURCE
-from ipc.on_demand import on_demand
-from manage.configuration.object_order import as_loaded
+from ipc.lazy_import import on_demand
+from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import in_document_order, select, text_of, xml_of
 from manage.language.keywords import is_object_word
-from manage.language.words import Word
+from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:
     from crmsh.levels import (
-        agents_by_hand,
+        agent_commands,
+        configure_apply,
         configure_commit,
         configure_import,
         configure_load_save,
@@ -26,7 +27,8 @@ if TYPE_CHECKING:
     from manage.configuration import as_json
 else:
     as_json = on_demand("manage.configuration.as_json")
-    agents_by_hand = on_demand("crmsh.levels.agents_by_hand")
+    agent_commands = on_demand("crmsh.levels.agent_commands")
+    configure_apply = on_demand("crmsh.levels.configure_apply")
     configure_commit = on_demand("crmsh.levels.configure_commit")
     configure_import = on_demand("crmsh.levels.configure_import")
     configure_queries = on_demand("crmsh.levels.configure_queries")
@@ -37,40 +39,49 @@ else:
 
 
 def enter_line(session: ShellSession, line: str, words: list[Word] | None = None) -> None:
-    """Take in a configuration line or a comment. `words`: those of the line, where it was split already."""
+    """Add one line of crm syntax (an object definition or a comment) to the configuration being edited.
+
+    Pass `words` if the line is already split into words.
+    """
     if line.startswith("resource"):
-        _heed_old_word(session, line)
+        _check_resource_keyword(session, line)
     session.copy.enter(line, words)
-    session.tell_notices()
+    session.print_notices()
     if session.interactive and not session.by_line and session.preference("check-frequency") == "always":
-        configure_commit.tell_agents_doubts(session, line)
+        configure_commit.warn_about_parameters(session, line)
 
 
-def _heed_old_word(session: ShellSession, line: str) -> None:
-    """`resource` is an old word for primitive, and the name of a level: `resource start vip` is meant for that."""
+def _check_resource_keyword(session: ShellSession, line: str) -> None:
+    """Reject lines such as `resource start vip`, which are meant for the `resource` level.
+
+    In `configure`, `resource` is an old synonym for `primitive`.
+    """
     words = line.split(maxsplit=2)
     if words[0] != "resource":
         return
     if len(words) > 1 and any(words[1] in (c.name, *c.aliases) for c in RESOURCE.commands.values()):
         raise CommandError(
-            f"configure.resource: 'resource {words[1]}' is a command of the level resource: 'cd /' goes to the top, "
-            f"where it works (for a resource that is called '{words[1]}' use 'primitive {words[1]} …')"
+            f"configure.resource: 'resource {words[1]}' is not available inside 'configure': run 'cd /' "
+            f"first (to define a resource named '{words[1]}', use 'primitive {words[1]} AGENT')"
         )
     session.info('"resource" is accepted as "primitive"')
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Print objects as lines or as XML."""
+    """Print configuration objects in crm syntax, XML or JSON."""
     first = arguments[0].removeprefix("--output-as=") if arguments else ""
     form = first if first in ("xml", "json") else ""
     terms = arguments[1:] if form else arguments
     chosen = select(session.copy, terms)
     if session.preference("sort-elements") == "no" and not [t for t in terms if ":" not in t]:
         chosen = as_loaded(in_document_order(session.copy, chosen))
-    if form == "xml":
+    if form == "xml" and not session.json:
         session.out(xml_of(session.copy, chosen))
         return
     obscure = (*session.obscured, *(term.partition(":")[2] for term in terms if term.startswith("obscure:")))
+    if session.json:
+        session.report(as_json.exported(chosen, obscure))
+        return
     if form == "json":
         session.out(as_json.json_of(chosen, obscure))
         return
@@ -78,23 +89,23 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
-    """Remove objects and what depends on them."""
+    """Delete objects, and update or delete the objects that refer to them."""
     force = session.force or any(word in ("-f", "--force", "force") for word in arguments)
     names = [word for word in arguments if word not in ("-f", "--force", "force")]
     if not names:
         raise CommandError("delete: expected the ids of objects")
     session.copy.delete(list(dict.fromkeys(names)), force)
-    session.tell_notices()
+    session.print_notices()
 
 
 def rename(session: ShellSession, arguments: list[str]) -> None:
     """Change the id of an object."""
     session.copy.rename(arguments[0], arguments[1], session.force)
-    session.tell_notices()
+    session.print_notices()
 
 
 def modgroup(session: ShellSession, arguments: list[str]) -> None:
-    """Add to or remove from a group."""
+    """Add a resource to a group or remove it."""
     usage = "modgroup GROUP add RSC [after|before RSC] | modgroup GROUP remove RSC"
     if len(arguments) < 3 or arguments[1] not in ("add", "remove"):
         raise CommandError(f"usage: {usage}")
@@ -104,30 +115,37 @@ def modgroup(session: ShellSession, arguments: list[str]) -> None:
         session.copy.modify_group(arguments[0], "add", arguments[2], arguments[3], arguments[4])
     else:
         raise CommandError(f"usage: {usage}")
-    session.tell_notices()
+    session.print_notices()
 
 
 def set_value(session: ShellSession, arguments: list[str]) -> None:
-    """Change one value."""
+    """Set one parameter or operation attribute of a resource."""
     session.copy.set_value(arguments[0], arguments[1])
 
 
 def erase(session: ShellSession, arguments: list[str]) -> None:
-    """Remove everything."""
+    """Delete all configuration objects except the nodes. With the argument `nodes`, delete the nodes instead."""
     if arguments and arguments[0] != "nodes":
-        raise CommandError("erase: expected nothing or 'nodes'")
+        raise CommandError("erase: expected no argument or 'nodes'")
     session.copy.erase(nodes=bool(arguments))
 
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
-    """Drop the changes and read again."""
-    if session.has_copy and session.copy.changed and not session.confirm("All changes will be dropped. Go on?", True):
+    """Discard the pending changes and reload the configuration."""
+    if (
+        session.has_copy
+        and session.copy.changed
+        and not session.confirm("All pending changes will be discarded. Continue?", True)
+    ):
         return
     session.drop_copy()
 
 
 def leave(session: ShellSession) -> None:
-    """Leave nothing pending; what was refused is not tried again unless somebody is there."""
+    """Commit or discard pending changes when the user leaves the `configure` level.
+
+    If an earlier commit was rejected, only an interactive session tries again.
+    """
     refused = session.has_copy and session.copy.was_refused and not session.interactive
     if not session.has_copy or not session.copy.changed or refused:
         session.drop_copy()
@@ -137,80 +155,76 @@ def leave(session: ShellSession) -> None:
 
 LEVEL = Level(
     name="configure",
-    summary="the configuration: objects, their checks, commit",
+    summary="view, edit, verify and commit the configuration",
     commands=commands(
-        Command("show", show, "show [xml|json] [ID…|changed|type:T|tag:T|related:R] [and|or …]", "print objects",
-                arguments=("shown",), repeat=True, example="show vip"),
-        Command("edit", configure_load_save.edit, "edit [xml] [ID…]",
-                "change objects in an editor", arguments=("shown",),
-                repeat=True,
-                example="edit vip web"),
+        Command("show", show, "show [xml|json] [ID…|changed|type:T|tag:T|related:R] [and|or …]",
+                "show the configuration", arguments=("shown",), repeat=True, example="show vip"),
+        Command("edit", configure_load_save.edit, "edit [xml] [ID…]", "edit the configuration in a text editor",
+                arguments=("shown",), repeat=True, example="edit vip web"),
         Command("filter", configure_load_save.filter_objects, "filter PROGRAM [ID…]",
-                "change objects by a program", minimum=1,
-                arguments=("", "shown"), repeat=True, example="filter 'sed s/10s/20s/' vip"),
-        Command("set", set_value, "set ID.NAME VALUE | set ID.OP[.INTERVAL].NAME VALUE", "change one value",
-                minimum=2, maximum=2, complete=value_completion.one_value, example="set vip.monitor.timeout 30s"),
-        Command("modgroup", modgroup, "modgroup GROUP {add|remove} RSC [after|before RSC]", "change a group",
+                "edit the configuration by piping it through a program", minimum=1, arguments=("", "shown"),
+                repeat=True, example="filter 'sed s/10s/20s/' vip"),
+        Command("set", set_value, "set ID.NAME VALUE | set ID.OP[.INTERVAL].NAME VALUE",
+                "set one parameter or operation attribute", minimum=2, maximum=2, complete=value_completion.one_value,
+                example="set vip.monitor.timeout 30s"),
+        Command("modgroup", modgroup, "modgroup GROUP {add|remove} RSC [after|before RSC]",
+                "add or remove a group member",
                 arguments=("group", "add|remove", "primitive", "after|before", "primitive"),
                 example="modgroup site add web after vip"),
-        Command("delete", delete, "delete [--force] ID…", "remove objects and adjust what depends on them",
-                aliases=("rm",), minimum=1, arguments=("id",), repeat=True, example="delete web"),
-        Command("rename", rename, "rename OLD NEW", "change an id everywhere", minimum=2, maximum=2,
-                arguments=("id",), example="rename web www"),
-        Command("erase", erase, "erase [nodes]", "remove everything but the nodes, or the nodes",
-                arguments=("nodes",), example="erase nodes"),
-        Command("verify", configure_commit.verify, "verify", "check the working copy", maximum=0),
-        Command("commit", configure_commit.commit, "commit [force]", "write the changes as one", arguments=("force",),
-                changes=True,
-                example="commit --dry-run"),
-        Command("undo", configure_undo.undo, "undo", "take back the last change, or the last commit", maximum=0),
-        Command("checkpoints", configure_undo.checkpoints, "checkpoints [NUMBER]", "earlier versions, to go back to",
-                maximum=1,
-                example="checkpoints 2"),
-        Command("redo", configure_undo.redo, "redo", "make a change again that was taken back", maximum=0),
-        Command("diff", configure_queries.show_changes, "diff",
-                "the changes that are pending, line by line", maximum=0),
+        Command("delete", delete, "delete [--force] ID…", "delete objects and the references to them", aliases=("rm",),
+                minimum=1, arguments=("id",), repeat=True, example="delete web"),
+        Command("rename", rename, "rename OLD NEW", "rename an object and update the references to it", minimum=2,
+                maximum=2, arguments=("id",), example="rename web www"),
+        Command("erase", erase, "erase [nodes]", "delete the whole configuration, or the nodes", arguments=("nodes",),
+                example="erase nodes"),
+        Command("verify", configure_commit.verify, "verify", "check the configuration for errors", maximum=0),
+        Command("commit", configure_commit.commit, "commit [force]", "apply all pending changes atomically",
+                arguments=("force",), changes=True, example="commit --dry-run"),
+        Command("undo", configure_undo.undo, "undo", "undo the last change or the last commit", maximum=0),
+        Command("checkpoints", configure_undo.checkpoints, "checkpoints [NUMBER]",
+                "list earlier configurations, or roll back to one", maximum=1, example="checkpoints 2"),
+        Command("redo", configure_undo.redo, "redo", "redo a change that was undone", maximum=0),
+        Command("diff", configure_queries.show_changes, "diff", "show the pending changes", maximum=0),
         Command("explain", configure_queries.explain, "explain RSC [NODE]",
-                "why a resource would be where the working copy puts it", minimum=1, maximum=2,
+                "explain where a resource would run after a commit", minimum=1, maximum=2,
                 arguments=("resource", "node"), example="explain vip n2"),
-        Command("refresh", refresh, "refresh", "drop the changes and read again", maximum=0),
+        Command("refresh", refresh, "refresh", "discard the pending changes and reload the configuration", maximum=0),
         Command("load", configure_load_save.load, "load [xml] {replace|update|push} {FILE|URL|-}",
-                "take in a file: what it names becomes what it says", minimum=1,
-                maximum=3, arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),
+                "load configuration objects from a file", minimum=1, maximum=3,
+                arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),
+        Command("apply", configure_apply.apply, "apply [--check] [--wait] [--rollback] {FILE|URL|-}",
+                "change the configuration to match a file", minimum=1, arguments=("file",), repeat=True,
+                example="apply --check site.crm"),
         Command("import", configure_import.import_files, "import [NODE=]FILE…",
-                "take over the files of keepalived, or cman's cluster.conf: show what they become, then commit",
-                minimum=1, arguments=("file",), repeat=True, changes=True,
-                example="import n1=master.conf n2=backup.conf --dry-run"),
-        Command("save", configure_load_save.save, "save [xml] [ID…] FILE", "write objects to a file", minimum=1,
-                arguments=("shown", "file"), repeat=True, example="save site.crm"),
-        Command("schema", schema.schema, "schema [NAME]", "show or set the schema", maximum=1,
-                arguments=("schema",),
+                "import a keepalived configuration or cman's cluster.conf", minimum=1, arguments=("file",), repeat=True,
+                changes=True, example="import n1=master.conf n2=backup.conf --dry-run"),
+        Command("save", configure_load_save.save, "save [xml] [ID…] FILE", "save the configuration to a file",
+                minimum=1, arguments=("shown", "file"), repeat=True, example="save site.crm"),
+        Command("schema", schema.schema, "schema [NAME]", "show or set the schema", maximum=1, arguments=("schema",),
                 example="schema pacemaker-3.9"),
-        Command("upgrade", schema.upgrade, "upgrade [force]", "bring the stored configuration to the newest schema",
+        Command("upgrade", schema.upgrade, "upgrade [force]", "upgrade the configuration to the newest schema",
                 maximum=1, arguments=("force",), example="upgrade force"),
         Command("ptest", configure_queries.simulate, "ptest [scores] [utilization] [actions]",
-                "what the cluster would do with the working copy",
-                aliases=("simulate", "plan"), arguments=("scores|utilization|actions|nograph",), repeat=True,
-                example="ptest scores"),
+                "show what the cluster would do after a commit", aliases=("simulate", "plan"),
+                arguments=("scores|utilization|actions|nograph",), repeat=True, example="ptest scores"),
         Command("get_property", configure_queries.get_property, "get_property [-t] [NAME…]",
-                "values of cluster properties",
-                aliases=("get-property",), arguments=("property",), repeat=True,
-                example="get_property no-quorum-policy"),
+                "show the values of cluster properties", aliases=("get-property",), arguments=("property",),
+                repeat=True, example="get_property no-quorum-policy"),
         Command("default-timeouts", configure_queries.default_timeouts, "default-timeouts ID…",
-                "set the agents' advised timeouts",
-                minimum=1, arguments=("primitive",), repeat=True, example="default-timeouts db"),
+                "set operation timeouts to the agent's recommended values", minimum=1, arguments=("primitive",),
+                repeat=True, example="default-timeouts db"),
         Command("operations", configure_queries.operations, "operations [ID…]",
-                "timeouts and intervals in force, where they are from, and what the agents advise",
-                arguments=("primitive",), repeat=True, example="operations vip"),
-        Command("validate-all", agents_by_hand.validate_resource, "validate-all RSC",
-                "let the agent check its parameters here",
-                aliases=("validate_all",), minimum=1, maximum=1, arguments=("primitive",), example="validate-all vip"),
-        Command("rsctest", agents_by_hand.try_resources, "rsctest RSC… [NODE…]",
-                "start, watch and stop resources on nodes as a trial",
-                minimum=1, arguments=("primitive", "primitive"), repeat=True, example="rsctest db n1 n2"),
+                "show effective and recommended timeouts and intervals", arguments=("primitive",), repeat=True,
+                example="operations vip"),
+        Command("validate-all", agent_commands.validate_resource, "validate-all RSC",
+                "validate a resource's parameters with its agent", aliases=("validate_all",), minimum=1, maximum=1,
+                arguments=("primitive",), example="validate-all vip"),
+        Command("rsctest", agent_commands.try_resources, "rsctest RSC… [NODE…]",
+                "test whether stopped resources can run on nodes", minimum=1, arguments=("primitive", "primitive"),
+                repeat=True, example="rsctest db n1"),
         Command("graph", configure_queries.graph, "graph dot [FILE [svg|png|…]]",
-                "dependencies for Graphviz, or drawn by it",
-                maximum=3, arguments=("dot", "file", "svg|png|pdf|dot"), example="graph dot site.svg svg"),
+                "draw the resources and constraints with Graphviz", maximum=3,
+                arguments=("dot", "file", "svg|png|pdf|dot"), example="graph dot site.svg svg"),
     ),
     below={
         "assist": "crmsh.levels.assist",

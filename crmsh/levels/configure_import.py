@@ -1,34 +1,62 @@
-"""`configure import`: the files of another system, shown as what they would become, and committed."""
+"""`crm configure import`: convert a keepalived or cman configuration, preview it and commit it."""
 
 from __future__ import annotations
 
 import os
 import sys
 
+from msgspec import Struct
+
 from cib.tree.xml import to_line
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.configure_commit import report_problems, write_copy
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.generated_configuration import generated_configuration
 from crmsh.shell.dry_run_backend import effects
+from manage.common.compression import read_file
+from manage.common.text_files import piped
 from manage.configuration.show import changed_objects, text_of
-from manage.ground.packing import read_file
-from manage.ground.text_files import piped
-from manage.importing.formats import propose
-from manage.importing.placing import place, put_files, unmet
-from manage.importing.proposal import Proposal, Source, account_of
+from manage.importers.apply import apply_proposal, put_files, unmet_requirements
+from manage.importers.format_detection import propose
+from manage.importers.proposal import Place, Proposal, Source, format_preview_notes
+
+
+class ImportNote(Struct, frozen=True):
+    """A note on how a setting was imported."""
+
+    verdict: str
+    """`same`, `differs`, `no_counterpart`, or `to_do` for a manual step."""
+    place: Place | None
+    text: str
+
+
+class ImportNotes(Struct, frozen=True):
+    """The notes and files of an import."""
+
+    notes: list[ImportNote]
+    paths: list[str]
+    """The files that the import installs on all nodes."""
 
 
 def import_files(session: ShellSession, arguments: list[str]) -> None:
-    """Show what the files become, ask where somebody is there, and commit it as one change."""
+    """Convert other cluster software's configuration files, print the result and commit it atomically.
+
+    On a terminal, ask for confirmation first.
+    """
     if session.has_copy and session.copy.changed:
-        raise CommandError("import is a change of its own, and others are pending: 'commit' or 'refresh' first")
+        raise CommandError("cannot import while changes are pending: run 'commit' or 'refresh' first")
     sources = [_source(word) for word in arguments]
     session.drop_copy()
     try:
         proposal = propose(sources, session.copy)
-        place(session.copy, proposal)
-        session.tell_notices()
-        session.out(_preview(session, proposal))
+        apply_proposal(session.copy, proposal)
+        session.print_notices()
+        if session.json:
+            notes = [ImportNote(each.verdict.name.lower(), each.place, each.text) for each in proposal.remarks]
+            session.report(generated_configuration(session))
+            session.report(ImportNotes(notes, [str(file.path) for file in proposal.files]))
+        else:
+            session.out(_preview(session, proposal))
         session.out_stream.flush()
         _commit(session, proposal)
     finally:
@@ -44,14 +72,14 @@ def _source(word: str) -> Source:
 
 def _preview(session: ShellSession, proposal: Proposal) -> str:
     copy = session.copy
-    text = text_of(copy, changed_objects(copy), session.style, session.obscured) + account_of(proposal)
+    text = text_of(copy, changed_objects(copy), session.style, session.obscured) + format_preview_notes(proposal)
     return text + "#\n" + "".join(f"# {line}\n" for line in effects(to_line(copy.base).encode(), copy.text.encode()))
 
 
-def _ask_nodes(session: ShellSession, proposal: Proposal) -> None:
-    lacking = unmet(proposal.requirements) if session.backend.live else []
+def _check_node_requirements(session: ShellSession, proposal: Proposal) -> None:
+    lacking = unmet_requirements(proposal.requirements) if session.backend.live else []
     if lacking and not session.force:
-        text = "nothing was imported: the nodes are not ready ('crm -F' imports all the same)"
+        text = "nothing was imported: the nodes are not ready ('crm -F' imports anyway)"
         raise CommandError(text, tuple(f"  {line}" for line in lacking))
     for line in lacking:
         session.warning(line)
@@ -60,16 +88,18 @@ def _ask_nodes(session: ShellSession, proposal: Proposal) -> None:
 def _commit(session: ShellSession, proposal: Proposal) -> None:
     failed = session.failed
     if report_problems(session, since_base=True) and not session.force:
-        raise CommandError("nothing was imported: put the errors right, or use 'crm -F'")
+        raise CommandError("nothing was imported: fix the errors, or use 'crm -F'")
     session.failed = failed
-    _ask_nodes(session, proposal)
-    if not session.dry_run and (has_person(session) or session.decline) and not session.confirm("Commit this?"):
+    _check_node_requirements(session, proposal)
+    if not session.dry_run and (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
         session.info("nothing was imported")
         return
     if session.backend.live and not session.dry_run:
         put_files(proposal.files, session.copy.member_names())
     if proposal.files and not session.backend.live:
-        session.warning(f"{session.backend.name} is not the running cluster: the files above were put on no node")
+        session.warning(
+            f"{session.backend.name} is not the live CIB, so the files listed above were not installed on any node"
+        )
     count = len(changed_objects(session.copy))
     write_copy(session, session.force)
     session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")

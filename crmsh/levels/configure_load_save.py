@@ -1,30 +1,37 @@
-"""The configuration as text: taken in from files, written to them, changed in an editor or by a program."""
+"""`crm configure load`, `save`, `edit` and `filter`, which handle the configuration as text."""
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from urllib.request import urlopen
 
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.edited_texts import keep, text_to_edit
-from crmsh.shell.programs import edit_file
-from manage.configuration.load_objects import load_objects, replace_objects, take_xml
-from manage.configuration.load_sources import configuration_of, load_xml, parse_text
-from manage.configuration.object_order import as_loaded
+from cib.tree.xml import clone
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Text
+from crmsh.shell.editor_temp_files import save_masked, text_to_edit
+from crmsh.shell.external_programs import edit_file
+from ipc.size_limits import DOCUMENT_VARIABLE, limits_here
+from manage.common.atomic_files import write_atomically
+from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.text_files import is_xml, piped, text_of
+from manage.common.tool_error import Failure
+from manage.configuration.declared_file import DeclaredFile
+from manage.configuration.from_json import is_json
+from manage.configuration.load_files import configuration_of, load_configuration, load_xml, parse_text
+from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
+from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import changed_objects, in_document_order, select, xml_of
 from manage.configuration.show import text_of as shown
-from manage.ground.errors import LanguageError
-from manage.ground.failure import Failure
-from manage.ground.packing import read_file
-from manage.ground.text_files import is_xml, piped, text_of
-from manage.ground.whole_files import write_whole
-from manage.language.doubts import doubts
-from manage.language.objects import ConfigurationObject
+from manage.configuration.undeclared_values import UndeclaredValues
+from manage.language.parsed_objects import ConfigurationObject
+from manage.language.typo_warnings import warnings_for_object
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Take in a file."""
+    """Load objects from a file, a URL or standard input into the working copy."""
     words = list(arguments)
     as_xml = bool(words) and words[0] == "xml"
     if as_xml:
@@ -32,43 +39,67 @@ def load(session: ShellSession, arguments: list[str]) -> None:
     method = words.pop(0) if words and words[0] in ("replace", "update", "push") else "update"
     if len(words) != 1:
         raise CommandError("usage: load [xml] {replace|update|push} {FILE|URL|-}")
-    data = _read_source(words[0])
+    copy, name = session.copy, words[0]
+    data, before = read_source(name), clone(copy.root)
     if as_xml or is_xml(data):
-        load_xml(session.copy, data, words[0], method)
+        load_xml(copy, data, name, method)
+    elif is_json(text := text_of(data, name)):
+        load_configuration(copy, clone(DeclaredFile(data, name).build(copy.cib).root), method)
     else:
-        _load_text(session, text_of(data, words[0]), words[0], method)
-    session.tell_notices()
+        _load_text(session, text, name, method)
+    values = UndeclaredValues(before, copy)
+    values.keep_for_load()
+    session.print_notices()
+    for state in values.lost:
+        session.warning(f"this load removes or overrides {state.text} (see 'crm help configure apply')")
 
 
-def _read_source(name: str) -> bytes:
+def read_source(name: str) -> bytes:
+    """Return the content of a file, a URL or standard input. Raises Failure or OSError."""
+    limit, path = limits_here().document, name.removeprefix("file://")
+    data: bytes
     if name == "-":
-        return piped(sys.stdin)
-    if name.startswith(("http://", "https://", "ftp://")):
+        data = piped(sys.stdin, limit + 1)
+    elif name.startswith(("http://", "https://", "ftp://")):
         with urlopen(name, timeout=30) as reply:
-            data: bytes = reply.read()
-            return data
-    return read_file(name.removeprefix("file://"))
+            data = reply.read(limit + 1)
+            if len(data) <= limit and getattr(reply, "length", None):
+                raise CommandError(f"the download of {name} is incomplete")
+    elif os.path.isfile(path) and os.path.getsize(path) > limit:
+        raise _too_large(name, limit)
+    elif os.path.isfile(path) or os.path.isdir(path) or not os.path.exists(path):
+        data = read_file(path)
+    else:
+        with open(path, "rb") as stream:  # A pipe or device has no size.
+            data = stream.read(limit + 1)
+    if len(data) > limit:
+        raise _too_large(name, limit)
+    return data
+
+
+def _too_large(name: str, limit: int) -> CommandError:
+    return CommandError(f"{name} exceeds {limit} bytes; set {DOCUMENT_VARIABLE} to raise the limit")
 
 
 def _load_text(session: ShellSession, text: str, name: str, method: str) -> None:
     entries = parse_text(text, name)
     things = [entry.thing for entry in entries]
     if not things and method != "update":
-        raise CommandError(f"{name} holds no objects; nothing was taken over ('erase' empties the configuration)")
+        raise CommandError(f"{name} contains no objects; nothing was loaded (to empty the configuration, use 'erase')")
     if not things:
-        session.warning(f"{name} holds no objects: nothing was taken over")
+        session.warning(f"{name} contains no objects: nothing was loaded")
         return
-    _tell_doubts(session, things)
+    _print_warnings(session, things)
     try:
         load_objects(session.copy, things, method, [entry.remarks for entry in entries])
     except LanguageError as error:
         number = next((entry.line for entry in entries if entry.thing is error.about), 0)
-        raise CommandError(f"{name}:{number}: {error}; nothing was taken over", tuple(error.pointer())) from error
+        raise CommandError(f"{name}:{number}: {error}; nothing was loaded", tuple(error.pointer())) from error
 
 
-def _tell_doubts(session: ShellSession, things: list[ConfigurationObject]) -> None:
+def _print_warnings(session: ShellSession, things: list[ConfigurationObject]) -> None:
     for thing in things:
-        for sentence in doubts(thing):
+        for sentence in warnings_for_object(thing):
             session.warning(sentence)
 
 
@@ -85,9 +116,9 @@ def save(session: ShellSession, arguments: list[str]) -> None:
     ordered = as_loaded(in_document_order(session.copy, chosen))
     text = xml_of(session.copy, chosen) if as_xml else shown(session.copy, ordered, obscure=())
     if name == "-":
-        session.out(text)
+        session.report(Text(text), text)
         return
-    write_whole(name, text.encode(), 0o600)
+    write_atomically(name, text.encode(), 0o600)
 
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
@@ -96,19 +127,19 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
     with text_to_edit(before, session.obscured) as name:
         while True:
             edit_file(name, session.preference("editor"))
-            with open(name, encoding="utf-8") as edited:  # an editor may have put another file in its place
+            with open(name, encoding="utf-8") as edited:  # reopen by name: the editor may have replaced the file
                 text = edited.read()
             if text == before:
                 session.info("nothing was changed")
                 return
             try:
-                _take_back(session, arguments, text)
+                _apply_edited_text(session, arguments, text)
             except (Failure, LanguageError) as error:
                 pointer = error.pointer() if isinstance(error, LanguageError) else error.details
                 session.error(str(error), pointer)
                 if not session.confirm("Edit again?"):
-                    kept = keep(text, session.obscured)
-                    raise CommandError(f"the edited text was not taken over; {kept}") from None
+                    kept = save_masked(text, session.obscured)
+                    raise CommandError(f"the edited text was not applied; {kept}") from None
                 continue
             return
 
@@ -119,32 +150,32 @@ def _editable(session: ShellSession, arguments: list[str]) -> str:
     return shown(session.copy, select(session.copy, arguments), obscure=())
 
 
-def _take_back(session: ShellSession, arguments: list[str], text: str) -> None:
+def _apply_edited_text(session: ShellSession, arguments: list[str], text: str) -> None:
     if arguments and arguments[0] == "xml":
         source = configuration_of(text.encode(), "the edited text")
         if len(arguments) > 1:
-            take_xml(session.copy, source, select(session.copy, arguments[1:]))
+            update_from_xml(session.copy, source, select(session.copy, arguments[1:]))
         else:
-            session.copy.become(source)
-        session.tell_notices()
+            session.copy.replace_configuration(source)
+        session.print_notices()
         return
     entries = parse_text(text, "the edited text")
     things = [entry.thing for entry in entries]
-    _tell_doubts(session, things)
+    _print_warnings(session, things)
     replace_objects(session.copy, select(session.copy, arguments), things, [entry.remarks for entry in entries])
-    session.tell_notices()
+    session.print_notices()
 
 
-def keep_refused(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the objects that were changed and could not be committed, where the session ends with them."""
+def save_rejected_changes(session: ShellSession, arguments: list[str]) -> None:
+    """Save the changed objects to a file after a rejected commit, so that they survive the end of the session."""
     if changed := changed_objects(session.copy):
         session.info(
-            f"what was changed is not lost: {keep(shown(session.copy, changed, obscure=()), session.obscured)}"
+            f"your changes are not lost: {save_masked(shown(session.copy, changed, obscure=()), session.obscured)}"
         )
 
 
 def filter_objects(session: ShellSession, arguments: list[str]) -> None:
-    """Change objects by a program."""
+    """Pipe objects through a shell command and replace them with its output."""
     program, *terms = arguments
     before = _editable(session, terms)
     done = subprocess.run(
@@ -156,6 +187,6 @@ def filter_objects(session: ShellSession, arguments: list[str]) -> None:
         check=False,
     )
     if done.returncode:
-        raise CommandError(f"'{program}' failed with {done.returncode}", tuple(done.stderr.splitlines()))
+        raise CommandError(f"'{program}' failed with exit status {done.returncode}", tuple(done.stderr.splitlines()))
     if done.stdout != before:
-        _take_back(session, terms, done.stdout)
+        _apply_edited_text(session, terms, done.stdout)

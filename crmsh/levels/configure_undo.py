@@ -1,60 +1,70 @@
-"""Going back: to what the working copy was before a command, and to earlier versions of the configuration."""
+"""`crm configure undo`, `redo` and `checkpoints`: revert edits or restore an earlier configuration."""
 
 from __future__ import annotations
 
-from cib.disk.archive_listing import ArchivedCib
-from crmsh.levels.framework import CommandError, ShellSession
-from ipc.digits import is_number
-from ipc.directories import NodeDirectories
-from manage.configuration.versions import checkpoints as checkpoints_of
-from manage.configuration.versions import kept_versions, take_version
+from msgspec import Struct
+
+from cib.disk.archived_versions import ArchivedCib
+from crmsh.levels.command_framework import CommandError, ShellSession
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integer_parsing import is_number
+from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
+from manage.configuration.archived_versions import checkpoints as checkpoints_of
 
 CHECKPOINTS_SHOWN = 21
-"""So many versions are compared for `checkpoints`."""
+"""The number of versions that `checkpoints` compares."""
+
+
+class Checkpoints(Struct, frozen=True):
+    """The earlier configuration versions, newest first."""
+
+    checkpoints: list[Checkpoint]
 
 
 def undo(session: ShellSession, arguments: list[str]) -> None:
-    """Take the last change of the working copy back; where nothing is pending, the last commit."""
+    """Undo the last change to the working copy or, if nothing is pending, the last commit."""
     line = session.copy.undo()
     if line:
         session.info(f"undone: {line}")
     elif session.backend.live and not session.copy.changed:
-        _take(session, _versions()[1])
+        _load_version(session, _versions()[1])
     else:
-        raise CommandError("nothing was changed that could be undone")
+        raise CommandError("there is nothing to undo")
 
 
 def redo(session: ShellSession, arguments: list[str]) -> None:
-    """Make a change again that was taken back."""
+    """Reapply the last change that was undone."""
     line = session.copy.redo()
     if not line:
-        raise CommandError("nothing was undone that could be done again")
-    session.info(f"done again: {line}")
+        raise CommandError("there is nothing to redo")
+    session.info(f"redone: {line}")
 
 
 def checkpoints(session: ShellSession, arguments: list[str]) -> None:
-    """The versions that were committed, or one of them as the working copy."""
+    """List the earlier committed versions, or load one into the working copy."""
     versions = _versions()
     if arguments:
         if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):
-            raise CommandError(f"there is no checkpoint '{arguments[0]}': 'checkpoints' lists them by their numbers")
-        _take(session, versions[int(arguments[0])])
+            raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
+        _load_version(session, versions[int(arguments[0])])
         return
-    for each in checkpoints_of(versions[:CHECKPOINTS_SHOWN]):
+    found, lines = checkpoints_of(versions[:CHECKPOINTS_SHOWN]), []
+    for each in found:
         listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
-        written = f", in force since {each.written}" if each.written else ""
-        session.out(f"{each.number:>3}  version {each.version}{written}; then changed: {listed or 'its head'}")
-    session.info(
-        "'checkpoints NUMBER' makes one the working copy, 'diff' shows what that changes, 'commit' restores it"
-    )
+        written = f", committed {each.written}" if each.written else ""
+        lines.append(
+            f"{each.number:>3}  version {each.version}{written}; the next commit changed: {listed or 'the CIB header'}"
+        )
+    session.report(Checkpoints(found), "\n".join(lines))
+    session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
 
 
 def _versions() -> tuple[ArchivedCib, ...]:
-    return kept_versions(NodeDirectories.from_environment().cib)
+    return read_archived_versions(NodeDirectories.from_environment().cib)
 
 
-def _take(session: ShellSession, version: ArchivedCib) -> None:
-    take_version(session.copy, version)
+def _load_version(session: ShellSession, version: ArchivedCib) -> None:
+    load_version(session.copy, version)
     session.info(
-        f"the working copy is that of version {version.version}: 'diff' shows what it changes, 'commit' restores it"
+        f"version {version.version} is now the working copy: run 'diff' to review it and 'commit' to restore it"
     )

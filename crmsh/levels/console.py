@@ -1,4 +1,4 @@
-"""`crm console`: pages in a browser about the cluster, a file, a shadow copy or a report."""
+"""`crm console`: the web console for the cluster, a CIB file, a shadow CIB or a report."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from crmsh.caller.shadow_copies import shadow_path
-from crmsh.levels.framework import CommandError, ShellSession
-from ipc.on_demand import on_demand
+from crmsh.invocation.shadow_copies import shadow_path
+from crmsh.levels.command_framework import CommandError, ShellSession
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     from crmsh.levels import console_service
@@ -16,67 +16,51 @@ else:
     console_service = on_demand("crmsh.levels.console_service")
 
 SHADOW = "shadow:"
-ON_NODE = {
-    "enable": "have the console of this node run, now and after each boot",
-    "disable": "end it",
-    "open": "an address that lets you in",
-    "status": "where it answers",
-    "token": "let a program in, or say which ones are",
-    "certificate": "one of your own for browsers",
+SUBCOMMANDS = {
+    "enable": "start the console on this node, now and at boot",
+    "disable": "stop and disable the console",
+    "open": "print a one-time login URL",
+    "status": "show the console's URLs",
+    "token": "create, list or revoke API tokens",
+    "certificate": "install your own TLS certificate",
 }
-"""What the first word may be instead of a name."""
+"""Subcommands and their descriptions. Any other first argument is a file name."""
 _TAKES_MORE = ("enable", "token", "certificate")
-_DOOR = "console.loopback"
-"""It is above the shell, and what it needs is not installed everywhere."""
+_SERVER_MODULE = "console.loopback_server"
+"""Imported by name, because it belongs to a higher layer and its dependencies are optional."""
 
 
 def console(session: ShellSession, arguments: list[str]) -> None:
-    """Serve pages on this machine's loopback address until Ctrl-C, or see to the console of this node."""
+    """Run a subcommand that manages this node's web console.
+
+    If given a CIB file, shadow CIB or report instead, show it in a temporary web console on the loopback address until
+    Ctrl-C.
+    """
     name, *rest = arguments
     if rest and name not in _TAKES_MORE:
-        raise CommandError(f"'{rest[0]}' is too much: expected one name, or one of {', '.join(_TAKES_MORE)}")
-    if name in ON_NODE:
-        console_service.carry_out(session, name, rest)
+        raise CommandError(
+            f"unexpected argument '{rest[0]}': only these subcommands take arguments: {', '.join(_TAKES_MORE)}"
+        )
+    if name in SUBCOMMANDS:
+        console_service.run_subcommand(session, name, rest)
         return
+    if session.json:
+        raise CommandError("--json cannot be used to serve a file, because that console runs until it is interrupted")
     path = shadow_path(name.removeprefix(SHADOW)) if name.startswith(SHADOW) else Path(name).expanduser()
     if not path.exists():
-        raise CommandError(f"there is no {'shadow copy' if name.startswith(SHADOW) else 'file or report'} {name}")
+        raise CommandError(f"there is no {'shadow CIB' if name.startswith(SHADOW) else 'file or report'} {name}")
     try:
-        door = import_module(_DOOR)
+        door = import_module(_SERVER_MODULE)
     except ModuleNotFoundError as error:
-        details = ("with pip: pip install 'pacekeeper[console]'",)
+        details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise CommandError(f"the console needs {error.name}, which is not installed", details) from None
 
-    def tell(address: str) -> None:
+    def print_address(address: str) -> None:
         session.out(address)
         session.out_stream.flush()
 
-    session.info("open this address in a browser on this machine; Ctrl-C ends the console")
+    session.info("open this URL in a browser on this machine; press Ctrl-C to stop the console")
     try:
-        door.serve(path, name, tell)
+        door.serve(path, name, print_address)
     except KeyboardInterrupt:
         session.out("")
-
-
-def about() -> str:
-    """What its page of help says."""
-    return """\
-What is wrong, why, and what helps; then all resources and nodes. A button says first
-what it would lead to, and does it when you agree.
-
-'enable' has it run on this node, where it follows the cluster, and prints its
-address; with --all it runs on all nodes, which this one tells. 'open' prints an
-address that lets you in as root, once, within a minute; 'crm cluster remote password
-USER' lets in others. 'disable' ends it.
-
-'token USER' prints what lets a program in as that user: once, for 90 days or as
-many as --days says, with --look only to look. 'token' alone lists them, and
-'token --revoke ID' ends one. 'certificate FILE' shows browsers one of your own.
-
-Behind a proxy: 'enable --behind ADDRESS' believes that address when it says for
-whom it asks, and '--at /PATH' puts all pages below a path.
-
-With a name it shows a file, a shadow copy (shadow:NAME) or a report, on this
-machine alone and until Ctrl-C: each address that is printed lets in one browser,
-once. A file that is written meanwhile is read again with each page. Of a report
-the newest configuration counts that any of its nodes had."""

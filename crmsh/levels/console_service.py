@@ -1,4 +1,4 @@
-"""`crm console enable` and what belongs to it: the web console of this node, which systemd runs."""
+"""The `crm console` subcommands that manage this node's web console service, tokens and certificate."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from pathlib import Path
 import msgspec
 
 from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.remote import copy_to, keep_users, tell_rights, users_text
-from host.joining.service import run_program
-from host.placing.machine import prepare_console
-from host.placing.system_files import CONSOLE, CONSOLE_OPTIONS
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.remote_administration import copy_to, note_missing_acl, save_users, users_text
+from host.install.system_files import CONSOLE, CONSOLE_OPTIONS
+from host.install.system_setup import prepare_console
+from host.joining.node_service_control import run_program
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.actions.other_nodes import is_here, known_nodes, run_on, why
-from manage.certificates import NotSigned, check_own
-from manage.ground.errors import did_you_mean
-from manage.ground.whole_files import write_whole
-from pengine.local_zone import zone_here
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, run_on
+from manage.certificates import InvalidCertificate, check_custom_certificate
+from manage.common.atomic_files import write_atomically
+from manage.common.crm_syntax_errors import did_you_mean
+from pengine.local_timezone import process_zone
 
 START_S = 60.0
 ANSWER_S = 10.0
@@ -37,73 +37,120 @@ _USAGE = "console enable [PORT] [--all] [--behind ADDRESS [--at /PATH]]"
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
 
 
-# `crm console certificate`: what browsers see instead of the certificate that the cluster makes.
+# `crm console certificate`: a user-supplied TLS certificate that replaces the generated one.
 
 
 OWN = "console.pem"
-"""Beside ha.cf, as `console.privileged.certificate` looks for it."""
+"""The certificate's file name in the ha.cf directory, where `console.privileged.certificate` reads it."""
 _CERTIFICATE_USAGE = "console certificate FILE | --remove"
-_EXPECTED = "expected: the private key without a password, the certificate, and those between it and its CA, as PEM"
-_SOON = "the console shows it within a minute"
+_EXPECTED = "expected a PEM file with the unencrypted private key, the certificate and any intermediate certificates"
+_SOON = "the console will use the certificate within a minute"
 
 
-# `crm console token`: by which programs use the web console.
+# `crm console token`: tokens for the REST API.
 
 
 PREFIX = "pk_"
-"""Tells people, and programs that look for secrets in files, what it is."""
+"""Makes a token recognisable to people and to secret scanners."""
 DAYS = 90
 DAYS_MAX = 3650
 _DAY_S = 86_400
 _ID = 8
-"""So many characters of the digest name a token."""
+"""The number of digest characters that form a token's id."""
 _TOKEN_USAGE = "console token [USER [--days N] [--look]] | --revoke ID"
 
 
+class ConsoleAddresses(msgspec.Struct, frozen=True):
+    """The URLs of this node's console. The URLs from `open` log in once."""
+
+    urls: list[str]
+    fingerprint: str
+    """The SHA-256 fingerprint of the certificate."""
+
+
+class NewToken(msgspec.Struct, frozen=True):
+    """An API token that was just created."""
+
+    id: str
+    token: str
+    """The secret. It cannot be shown again."""
+    expires: int
+    """In seconds since the epoch."""
+
+
+class ApiToken(msgspec.Struct, frozen=True):
+    """An API token without its secret. Times are in seconds since the epoch."""
+
+    id: str
+    user: str
+    read_only: bool
+    created: int
+    expires: int
+    expired: bool
+
+
+class ApiTokens(msgspec.Struct, frozen=True):
+    """The API tokens on this node."""
+
+    tokens: list[ApiToken]
+
+
 def token(session: ShellSession, arguments: list[str]) -> None:
-    """List them, make one, or end one."""
+    """List, create or revoke API tokens."""
     names, options = _names_and_options(arguments, ("--look",), ("--days", "--revoke"), _TOKEN_USAGE)
     text = users_text()
     users = read_users(text)
     if "--revoke" in options and len(arguments) <= 2:
-        digest = _named(users, options["--revoke"])
-        keep_users(session, without_token(text, digest))
+        digest = _find_token(users, options["--revoke"])
+        save_users(session, without_token(text, digest))
     elif not arguments:
         _show(session, users)
     elif len(names) == 1 and "--revoke" not in options:
-        _make(session, text, users, names[0], _days(options.get("--days", str(DAYS))), looks_only="--look" in options)
+        _create_token(
+            session, text, users, names[0], _days(options.get("--days", str(DAYS))), looks_only="--look" in options
+        )
     else:
         raise CommandError(f"usage: {_TOKEN_USAGE}")
 
 
-def _make(session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool) -> None:
+def _create_token(
+    session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool
+) -> None:
     if user not in users.names():
         text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
-        raise CommandError(text, (f"'crm cluster remote password {user}' makes one",))
+        raise CommandError(text, (f"to create the user, run 'crm cluster remote password {user}'",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, looks_only)
-    keep_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
-    session.out(secret)
-    session.info(f"it is shown this once, ends on {_day(made.ends)}, and is sent as 'Authorization: Bearer {PREFIX}…'")
+    digest = hashlib.sha256(secret.encode()).hexdigest()
+    save_users(session, with_token(text, digest, made))
+    session.report(NewToken(digest[:_ID], secret, made.ends), secret)
+    session.info(
+        f"this token is shown only once and expires on {_day(made.ends)}; send it as 'Authorization: Bearer {PREFIX}…'"
+    )
     if not looks_only:
-        tell_rights(session, user)
+        note_missing_acl(session, user)
 
 
 def _show(session: ShellSession, users: RemoteUsers) -> None:
-    now = time.time()
+    now, tokens, lines = time.time(), [], []
     for digest, known in sorted(users.tokens.items(), key=lambda each: (each[1].user, each[1].ends)):
-        rights = "looks only" if known.looks_only else "may do what its user may"
+        rights = "read-only" if known.looks_only else "all permissions of the user"
         ended = known.ends <= now or known.user not in users.names()
-        when = f"{'ended' if ended else 'ends'} {_day(known.ends)}"
-        session.out(f"{digest[:_ID]}  {known.user}: {rights}, made {_day(known.made)}, {when}")
+        when = f"{'expired' if ended else 'expires'} {_day(known.ends)}"
+        lines.append(f"{digest[:_ID]}  {known.user}: {rights}, created {_day(known.made)}, {when}")
+        tokens.append(ApiToken(digest[:_ID], known.user, known.looks_only, known.made, known.ends, ended))
+    session.report(ApiTokens(tokens), "\n".join(lines))
 
 
-def _named(users: RemoteUsers, name: str) -> str:
-    """The digest that an id stands for. Raises CommandError."""
+def _find_token(users: RemoteUsers, name: str) -> str:
+    """Return the stored hash of an API token, given a prefix `name` of that hash.
+
+    Raise CommandError unless exactly one token matches.
+    """
     found = [digest for digest in users.tokens if digest.startswith(name.lower())]
     if len(found) != 1:
         what = "more than one token begins" if found else "no token begins"
-        raise CommandError(f"{what} with '{name}': 'crm console token' lists them")
+        raise CommandError(f"{what} with '{name}': run 'crm console token' to list the tokens")
     return found[0]
 
 
@@ -114,43 +161,45 @@ def _days(text: str) -> int:
 
 
 def _day(at: int) -> str:
-    return datetime.fromtimestamp(at, zone_here()).strftime("%Y-%m-%d")
+    return datetime.fromtimestamp(at, process_zone()).strftime("%Y-%m-%d")
 
 
 # ---
 
 
 def certificate(session: ShellSession, arguments: list[str]) -> None:
-    """Put one in place that can be used, or go back to that of the cluster."""
+    """Validate and install a TLS certificate for the web console, or revert to the automatically generated
+    certificate.
+    """
     names, options = _names_and_options(arguments, ("--remove",), (), _CERTIFICATE_USAGE)
     place = NodeDirectories.from_environment().config / OWN
     if len(names) + len(options) != 1:
         raise CommandError(f"usage: {_CERTIFICATE_USAGE}")
     if options:
         if not place.exists():
-            raise CommandError("there is none of your own: browsers see that of the cluster")
+            raise CommandError("no custom certificate is installed: the console already uses the generated one")
         place.unlink()
-        session.info(f"the cluster makes its own again: {_SOON}")
+        session.info(f"reverted to the generated certificate: {_SOON}")
         return
     path = Path(names[0]).expanduser()
     try:
         pem = path.read_bytes()
-        found = check_own(pem, os.uname().nodename)
+        found = check_custom_certificate(pem, os.uname().nodename)
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from None
-    except NotSigned as error:
-        raise CommandError(f"{path} can't be used: {error}", (_EXPECTED,)) from None
-    write_whole(place, pem, 0o600)
+    except InvalidCertificate as error:
+        raise CommandError(f"{path} cannot be used: {error}", (_EXPECTED,)) from None
+    write_atomically(place, pem, 0o600)
     for warning in found:
         session.warning(warning)
-    session.info(f"{_SOON}; it is on this node only, and renewing it is up to you")
+    session.info(f"the certificate is installed on this node only, and {_SOON}. It is not renewed automatically")
 
 
 # ---
 
 
 class RunningConsole(msgspec.Struct, frozen=True):
-    """What a console that runs says of itself."""
+    """The status reported by a running console: URLs, certificate fingerprint and optional login code."""
 
     addresses: list[str]
     fingerprint: str
@@ -158,53 +207,57 @@ class RunningConsole(msgspec.Struct, frozen=True):
 
 
 def enable(session: ShellSession, arguments: list[str]) -> None:
-    """Have it run now and after each boot; with --all on the other nodes too."""
+    """Start the console and enable it at boot. With `--all`, do so on every node."""
     ports, options = _names_and_options(arguments, ("--all",), ("--behind", "--at"), _USAGE)
     on_all = options.pop("--all", None) is not None
     for port in ports:
         if not port.isascii() or not port.isdigit() or len(port) > 5 or not 0 < int(port) < 65536:
-            raise CommandError(f"'{port}' is no port: expected 1 to 65535")
+            raise CommandError(f"invalid port '{port}': expected 1 to 65535")
     if len(ports) > 1:
-        raise CommandError(f"'{ports[1]}' is too much; usage: {_USAGE}")
+        raise CommandError(f"unexpected argument '{ports[1]}'; usage: {_USAGE}")
     if "--at" in options and "--behind" not in options:
-        raise CommandError("--at: 'crm console enable --behind ADDRESS' says which proxy has it there")
+        raise CommandError("--at requires --behind ADDRESS, the address of the reverse proxy")
     service_options = _service_options(ports, options)
     check_installed()
     if not Path("/run/systemd/system").is_dir():
-        way = "'pacekeeper console' is the console for as long as it runs"
-        raise CommandError(f"systemd does not run here: {way}")
+        way = "run 'pacekeeper console' to start the console in the foreground"
+        raise CommandError(f"systemd is not running on this node: {way}")
     prepare_console()
     if service_options:
-        write_whole(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
+        write_atomically(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
     run_program(["systemctl", "enable", CONSOLE])
     run_program(["systemctl", "restart", CONSOLE])
-    _tell(session, _when_ready())
-    session.info("'crm console open' lets you in as root; 'crm cluster remote password USER' lets in others")
+    _print_status(session, _when_ready())
+    session.info("to log in as root, run 'crm console open'; to add a user, run 'crm cluster remote password USER'")
     if on_all:
         enable_others(session, [word for word in arguments if word != "--all"])
 
 
 def disable(session: ShellSession, arguments: list[str]) -> None:
-    """End it, and start it no more."""
+    """Stop the console and disable it at boot."""
     run_program(["systemctl", "disable", "--now", CONSOLE])
 
 
 def open_(session: ShellSession, arguments: list[str]) -> None:
-    """An address that lets in one browser, once."""
-    console = _ask("open")
+    """Print a one-time login URL."""
+    console = _query_console("open")
     first, *others = (f"{address}/enter/{console.word}" for address in console.addresses)
-    session.out(first)
+    session.report(ConsoleAddresses([first, *others], console.fingerprint), first)
     if others:
-        session.info(f"where that name is not known: {others[0]}")
+        session.info(f"if that host name does not resolve, use {others[0]}")
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """Where it answers."""
-    _tell(session, _ask("status"))
+    """Print the console's URLs and certificate fingerprint."""
+    _print_status(session, _query_console("status"))
 
 
 def _service_options(ports: Sequence[str], options: Mapping[str, str]) -> str:
-    """As `pacekeeper console` takes them; empty: they stay as they are. Raises CommandError."""
+    """Return the command-line options with which to start the web console service, or "" if its current options are to
+    be kept.
+
+    Raise CommandError if an option is invalid.
+    """
     try:
         if "--behind" in options:
             ip_address(options["--behind"])
@@ -222,31 +275,31 @@ COMMANDS: dict[str, Callable[[ShellSession, list[str]], None]] = {
 
 
 def check_installed() -> None:
-    """Raises CommandError where something that the console needs is missing."""
+    """Raise CommandError if a dependency of the console is not installed."""
     missing = next((name for name in ("starlette", "uvicorn") if find_spec(name) is None), "")
     if missing:
-        details = ("with pip: pip install 'pacekeeper[console]'",)
+        details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise CommandError(f"the console needs {missing}, which is not installed", details)
 
 
-def _tell(session: ShellSession, console: RunningConsole) -> None:
-    session.out("\n".join(console.addresses))
-    session.out(f"SHA-256 of its certificate: {console.fingerprint}")
+def _print_status(session: ShellSession, console: RunningConsole) -> None:
+    lines = [*console.addresses, f"SHA-256 fingerprint of the certificate: {console.fingerprint}"]
+    session.report(ConsoleAddresses(console.addresses, console.fingerprint), "\n".join(lines))
 
 
 def _when_ready() -> RunningConsole:
     deadline = time.monotonic() + START_S
     while True:
         try:
-            return _ask("status")
+            return _query_console("status")
         except CommandError:
             if time.monotonic() > deadline:
-                text = f"the console does not start: 'journalctl -u {CONSOLE}' has the reason"
+                text = f"the console did not start: run 'journalctl -u {CONSOLE}' for the reason"
                 raise CommandError(text) from None
         time.sleep(_POLL_S)
 
 
-def _ask(word: str) -> RunningConsole:
+def _query_console(word: str) -> RunningConsole:
     path = NodeDirectories.from_environment().console_socket
     with socket.socket(socket.AF_UNIX) as asking:
         asking.settimeout(ANSWER_S)
@@ -256,14 +309,14 @@ def _ask(word: str) -> RunningConsole:
             with asking.makefile("rb") as answer:
                 return msgspec.json.decode(answer.readline(), type=RunningConsole)
         except PermissionError:
-            raise CommandError("only root can ask the console of this node", rc=exit_codes.NO_PERMISSION) from None
+            raise CommandError("only root can query the console service", rc=exit_codes.NO_PERMISSION) from None
         except (OSError, msgspec.DecodeError):
-            text = "no console runs on this node: 'crm console enable' starts it, and prints its address"
+            text = "the console is not running on this node: run 'crm console enable' to start it"
             raise CommandError(text, rc=exit_codes.NOT_RUNNING) from None
 
 
-def carry_out(session: ShellSession, name: str, arguments: list[str]) -> None:
-    """One of `COMMANDS`."""
+def run_subcommand(session: ShellSession, name: str, arguments: list[str]) -> None:
+    """Run the subcommand `name` from `COMMANDS`."""
     COMMANDS[name](session, arguments)
 
 
@@ -274,31 +327,34 @@ ENABLE_S = 120.0
 
 
 def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
-    """Have the console run on them as here, with the same users and logins. Raises CommandError for who is left out."""
-    others = [node for node in known_nodes(session.backend) if not is_here(node)]
+    """Enable the console on the other nodes, with the same options, users and sessions.
+
+    Raise CommandError if any node fails.
+    """
+    others = [node for node in known_nodes(session.backend) if not is_local_node(node)]
     if not others:
         session.info("this is the only node")
         return
-    # First the users and the key of the sessions: else each node would make its own.
+    # Copy the users and the session key first, or each node would generate its own key.
     failed = copy_to(session, others)
     ready = [node for node in others if node not in failed]
     for ran in run_on(ready, ["crm", "console", "enable", *arguments], ENABLE_S):
         if ran.code:
             failed.append(ran.node)
-            session.error(f"{ran.node}: {why(ran)}")
+            session.error(f"{ran.node}: {command_error_text(ran)}")
         else:
             session.out(ran.out)
     if failed:
-        raise CommandError(f"the console does not run on {', '.join(failed)}; there: crm console enable")
+        raise CommandError(f"the console was not started on {', '.join(failed)}; run 'crm console enable' there")
 
 
-# What stands behind a command of `crm console`: names, and options with and without a value.
+# Argument parsing for the subcommands.
 
 
 def _names_and_options(
     arguments: Sequence[str], flags: Collection[str], valued: Collection[str], usage: str
 ) -> tuple[list[str], dict[str, str]]:
-    """The names, and the options with their values, which are empty for `flags`. Raises CommandError."""
+    """Split arguments into positional names and options. Flags get an empty value. Raise CommandError if invalid."""
     names: list[str] = []
     found: dict[str, str] = {}
     words = iter(arguments)
@@ -307,11 +363,11 @@ def _names_and_options(
         if option in valued:
             found[option] = value if equals else next(words, "")
             if not found[option]:
-                raise CommandError(f"{option}: a value has to follow; usage: {usage}")
+                raise CommandError(f"{option} requires a value; usage: {usage}")
         elif word in flags:
             found[word] = ""
         elif word.startswith("-"):
-            raise CommandError(f"'{word}' is not understood; usage: {usage}")
+            raise CommandError(f"unknown option '{word}'; usage: {usage}")
         else:
             names.append(word)
     return names, found

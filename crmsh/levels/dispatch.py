@@ -1,4 +1,4 @@
-"""Finding the command of a line and running it; what works at every level."""
+"""Resolve a line to a command and run it. Also implements the commands that are available at every level."""
 
 from __future__ import annotations
 
@@ -7,36 +7,45 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from cib.errors import CibError
-from crmsh.levels.command_lookup import EVERYWHERE, begun_keyword, meant_name
-from crmsh.levels.dry_run import acts_at_once, is_tried, refuse_in_trial, try_out
-from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Level, Quit, ShellSession, level_below
+from crmsh.levels.command_framework import (
+    CHANGE_OPTIONS,
+    DRY_RUN_OPTIONS,
+    Command,
+    CommandError,
+    Level,
+    Quit,
+    ShellSession,
+    level_below,
+)
+from crmsh.levels.command_lookup import EVERYWHERE, expand_keyword, resolve_name
+from crmsh.levels.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
 from crmsh.levels.root import LEVEL as ROOT
-from ipc.on_demand import on_demand
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
+from ipc.lazy_import import on_demand
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.language.keywords import OBJECT_WORDS
-from manage.language.pasted import why_not_first
-from manage.language.words import UnbalancedQuote, Word, split_words
+from manage.language.paste_errors import line_start_hint
+from manage.language.word_splitting import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
+    from crmsh.levels import command_progress, internal_errors
     from crmsh.levels import help as help_pages
-    from crmsh.levels import internal_errors, waiting
 else:
     help_pages = on_demand("crmsh.levels.help")
-    waiting = on_demand("crmsh.levels.waiting")
+    command_progress = on_demand("crmsh.levels.command_progress")
     internal_errors = on_demand("crmsh.levels.internal_errors")
 
 _ACTING = ("resource", "node", "maintenance")
-"""Levels whose commands change what runs; `configure` tells it before it commits."""
+"""Levels whose commands report their effect on resources afterwards. `configure` reports it before a commit."""
 
 
 def run_line(session: ShellSession, line: str) -> bool:
-    """Run one line at the session's level; errors are reported. Returns whether it succeeded."""
+    """Run one line at the current level, report any error, and return whether the line succeeded."""
     return _guarded(session, line, lambda: _run(session, line))
 
 
 def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
-    """Run something and report what goes wrong; the session is as usable afterwards as before."""
+    """Call `run`, report any error without ending the session, and return whether it succeeded."""
     try:
         run()
     except (Quit, BrokenPipeError):
@@ -48,12 +57,12 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     except (Failure, CibError) as error:
         session.error(error.text, error.details)
     except OSError as error:
-        session.error(in_words(error))
+        session.error(format_os_error(error))
     except Exception as error:
-        if is_about_characters(error):
-            session.error(f"the line can't be used: {NO_TEXT}")
+        if is_invalid_character_error(error):
+            session.error(f"invalid input: {INVALID_CHARACTER_MESSAGE}")
         else:
-            internal_errors.tell_unexpected(session, line, error)
+            internal_errors.report_unexpected(session, line, error)
     else:
         return True
     finally:
@@ -80,7 +89,11 @@ def _run(session: ShellSession, line: str) -> None:
 
 
 def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
-    """Follow level names; the last word of a line that is one enters the level, what follows runs inside it."""
+    """Run one crm command line.
+
+    If the line only names levels, such as `configure`, the shell stays in the last of them. Otherwise the shell returns
+    to the level where it started.
+    """
     entered: list[Level] = []
     path_before = list(session.path)
     try:
@@ -88,7 +101,7 @@ def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
     except Quit:
         raise
     except (Exception, KeyboardInterrupt):
-        # A line that failed leaves the session where it was, not in the levels that it named on its way.
+        # After a failure, return to the level where the line started.
         if session.path[: len(path_before)] == path_before:
             session.path[:] = path_before
         raise
@@ -99,21 +112,21 @@ def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
 
 
 def _follow(session: ShellSession, line: str, words: list[Word], entered: list[Level]) -> bool:
-    """Enter the levels that the words name and run what follows; returns whether the session stays inside."""
+    """Enter the levels named in a line and run its command. Return True if the line named only levels."""
     for place, word in enumerate(words):
         level, name = session.path[-1], word.text
         if name in EVERYWHERE and not (level.is_object and level.is_object(name)):
             session.by_line = False
-            _everywhere(session, name, [word.text for word in words[place + 1 :]])
+            _run_builtin(session, name, [word.text for word in words[place + 1 :]])
             return False
         if level.is_object is not None and level.is_object(name) and name not in level.commands:
             assert level.enter_line is not None
-            refuse_unskilled(session, level.name, name)
+            check_skill_level(session, level.name, name)
             level.enter_line(session, line[word.start :], None if word.start else words)
             return False
-        if not session.line_number and (keyword := begun_keyword(level, name)):
+        if not session.line_number and (keyword := expand_keyword(level, name)):
             assert level.enter_line is not None
-            refuse_unskilled(session, level.name, keyword)
+            check_skill_level(session, level.name, keyword)
             session.info(f'"{name}" is accepted as "{keyword}"')
             level.enter_line(session, keyword + line[word.end :], None)
             return False
@@ -129,7 +142,10 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
 
 
 def _return_to(session: ShellSession, path: list[Level], entered: list[Level]) -> None:
-    """After a command inside levels that its own line entered: leave them again, innermost first."""
+    """Leave the shell levels that were entered only to run one command, such as `configure` in `configure show`.
+
+    The innermost level is left first.
+    """
     if entered and session.path[: len(path)] == path:
         try:
             for level in reversed(entered):
@@ -144,25 +160,29 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
         session.out_page(help_pages.command_help(level, command))
         return
     answers: list[str] = []
-    taken = ANSWERS if command.changes else TRY_OUT if acts_at_once(level.name, command) else ()
+    taken = CHANGE_OPTIONS if command.changes else DRY_RUN_OPTIONS if has_side_effects(level.name, command) else ()
     while arguments and arguments[-1] in taken:
         answers.append(arguments.pop())
     if len(arguments) < command.minimum or (command.maximum is not None and len(arguments) > command.maximum):
         name = f"{level.name}.{command.name}" if level.name else command.name
         raise CommandError(f"{name}: wrong number of arguments: usage: {command.usage}")
-    refuse_unskilled(session, level.name, command.name)
+    check_skill_level(session, level.name, command.name)
     if session.has_copy:
-        session.copy.forget_comments()
+        session.copy.discard_pending_comments()
     before = session.agree, session.silent, session.dry_run, session.wait
     is_dry_session = session.dry_run
-    session.take_answers(answers)
+    session.apply_options(answers)
     try:
         refuse_in_trial(session, level.name, command, arguments)
-        if session.dry_run and is_tried(level.name, command, arguments):
+        if session.dry_run and runs_on_copy(level.name, command, arguments):
             reports = (level.name, command.name) != ("configure", "import")  # which prints its own preview
-            try_out(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
+            run_dry(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
             return
-        with waiting.followed(session, acts=level.name in _ACTING) if command.changes else nullcontext():
+        with (
+            command_progress.reporting_outcome(session, acts=level.name in _ACTING)
+            if command.changes
+            else nullcontext()
+        ):
             command.run(session, arguments)
     finally:
         if answers:
@@ -170,40 +190,46 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
 
 
 def _full_name(session: ShellSession, level: Level, name: str) -> str:
-    """The command or level that a name means; a shortened one is confirmed. Raises CommandError for an unknown one."""
+    """Expand a possibly abbreviated command or level name, and tell the user how it was expanded.
+
+    Raise CommandError if the name is unknown, or is abbreviated in a script.
+    """
     aliases = [alias for command in level.commands.values() for alias in command.aliases]
     names = [*level.below, *level.commands]
-    found = meant_name(level, name)
+    found = resolve_name(level, name)
     if found:
         if name not in names and name not in aliases:
             if session.line_number:
-                # A later command of that beginning would make it mean something else, or nothing.
-                raise CommandError(f"{name}: No such command; in a file the whole name is needed: '{found}'")
+                # A command added in a later release could change the meaning of an abbreviation in a script.
+                raise CommandError(f"{name}: No such command; scripts must use the full name '{found}'")
             session.info(f'"{name}" is accepted as "{found}"')
         return found
     prefix = f"{level.name}." if level.name else ""
-    if way := other_way(prefix + name):
-        raise CommandError(f"{prefix}{name}: there is no such command here: {way}")
+    if way := alternative_for(prefix + name):
+        raise CommandError(f"{prefix}{name}: this command is not supported: {way}")
     known = [*names, *aliases, *EVERYWHERE]
     if level.is_object is not None:
         known += OBJECT_WORDS
-    why = why_not_first(name) or _elsewhere(level, name) or did_you_mean(name, known)
+    why = line_start_hint(name) or _location_hint(level, name) or did_you_mean(name, known)
     raise CommandError(f"{prefix}{name}: No such command{why}")
 
 
-def _elsewhere(level: Level, name: str) -> str:
-    """Where a command is that this level does not have: below it, or at the top."""
+def _location_hint(level: Level, name: str) -> str:
+    """For a command that is unknown at this shell level, return a hint that names the level where it exists.
+
+    Return "" if neither the top level nor a sublevel has it.
+    """
     if name in ROOT.below or name in ROOT.commands:
-        return "; it is at the top: 'cd /' goes there"
+        return "; it is a top-level command: run 'cd /' first"
     found = [below for below in level.below if _has(level_below(level, below), name)]
-    return f"; it is in {', '.join(found[:3])}: '{found[0]} {name}'" if found else ""
+    return f"; it exists in {', '.join(found[:3])}: try '{found[0]} {name}'" if found else ""
 
 
 def _has(level: Level | None, name: str) -> bool:
     return level is not None and any(name in (c.name, *c.aliases) for c in level.commands.values())
 
 
-def _everywhere(session: ShellSession, name: str, arguments: list[str]) -> None:
+def _run_builtin(session: ShellSession, name: str, arguments: list[str]) -> None:
     match name:
         case "quit" | "exit" | "bye":
             raise Quit
@@ -215,11 +241,11 @@ def _everywhere(session: ShellSession, name: str, arguments: list[str]) -> None:
             level = session.path[-1]
             session.out_page("  ".join([*sorted(level.below), *sorted(level.commands)]))
         case _:
-            session.out_page(help_pages.help_for(session.path[-1], arguments))
+            help_pages.show_help(session, arguments)
 
 
 def change_level(session: ShellSession, path: str) -> None:
-    """`cd`: `..`, `/`, names of levels, or a path of them. `-` goes where the session was before."""
+    """Implement `cd`. The path may contain level names, `..` and `/`; `-` returns to the previous level."""
     before = list(session.path)
     if path == "-":
         _move(session, session.previous_path or session.path[:1])
@@ -232,7 +258,9 @@ def change_level(session: ShellSession, path: str) -> None:
             continue
         below = level_below(target[-1], part)
         if below is None:
-            raise CommandError(f"there is no level '{part}' below here{did_you_mean(part, list(target[-1].below))}")
+            raise CommandError(
+                f"the current level has no sublevel '{part}'{did_you_mean(part, list(target[-1].below))}"
+            )
         target.append(below)
     _move(session, target)
     session.previous_path = before
@@ -249,26 +277,29 @@ def _move(session: ShellSession, target: list[Level]) -> None:
 
 
 def leave_all(session: ShellSession) -> None:
-    """At the end of the session: leave every level, so that changes are written or asked about."""
+    """Leave all levels at the end of the session, which commits pending changes or asks about them."""
     _guarded(session, "quit", lambda: _move(session, session.path[:1]))
 
 
-# Commands that people know from clusters with Corosync, and how the same is done here.
+# Unsupported crmsh commands and their alternatives.
 
 
 OTHER_WAYS = {
-    "cluster.geo_init": "tickets are granted with 'crm site ticket grant TICKET', by a person or by booth",
+    "cluster.geo_init": "grant tickets with 'crm site ticket grant TICKET', or use booth",
 }
 _SAME = {"cluster.geo_join": "cluster.geo_init"}
 
 
-def other_way(name: str) -> str:
-    """What to do instead of `LEVEL.COMMAND`; empty where nothing is known."""
+def alternative_for(name: str) -> str:
+    """Return advice on what to use instead of an unsupported command, named as `LEVEL.COMMAND`.
+
+    Return "" if there is no advice.
+    """
     name = name.replace("-", "_")
     return OTHER_WAYS.get(_SAME.get(name, name), "")
 
 
-# The option skill-level: which commands somebody wants to be kept from. It protects from oneself, not from others.
+# The skill-level preference guards against a user's own mistakes. It is not access control.
 
 
 _ADMINISTRATORS_LEVELS = frozenset({"configure", "cib", "cibstatus", "template", "site", "maintenance"})
@@ -277,11 +308,11 @@ _ADMINISTRATORS_COMMANDS = {
     "sbd": frozenset({"configure", "device", "purge"}),
     "script": frozenset({"run", "json"}),
 }
-"""What an operator leaves to others: all that changes the configuration for good."""
+"""Commands that the `operator` skill level excludes because they make lasting changes."""
 
 
-def refuse_unskilled(session: ShellSession, level: str, command: str) -> None:
-    """Raises CommandError where the session's skill level does not cover a command."""
+def check_skill_level(session: ShellSession, level: str, command: str) -> None:
+    """Raise CommandError if the session's skill level does not allow a command."""
     if session.preferences.get("skill-level") != "operator":
         return
     if level in _ADMINISTRATORS_LEVELS or command in _ADMINISTRATORS_COMMANDS.get(level, ()):

@@ -1,7 +1,7 @@
-"""Trials: running a command on a copy of the CIB to say what it would do, and refusing what can't be tried.
+"""Dry runs: run a command on a copy of the CIB, and reject commands that cannot be simulated.
 
-With --dry-run, in a shadow copy and on a file nothing of the running cluster changes. What goes through the session's
-backend is safe by that; this names the commands that go past it.
+With --dry-run, a shadow CIB or a CIB file, the running cluster must not change. The session's backend guarantees this
+for CIB writes. This module lists the commands that bypass the backend.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from crmsh.caller.opening import refuse_beside_the_node
-from crmsh.levels.framework import Command, CommandError, ShellSession
+from crmsh.invocation.cib_selection import reject_on_trial_copy
+from crmsh.levels.command_framework import Command, CommandError, ShellSession
 from ipc import exit_codes
-from ipc.on_demand import on_demand
-from manage.backend import Backend
+from ipc.lazy_import import on_demand
+from manage.cib_backend import Backend
 
 if TYPE_CHECKING:
     from crmsh.shell import dry_run_backend as trials
@@ -28,19 +28,24 @@ _ON_MACHINES = {
     "maintenance": "action",
     "ra": "test",
     "remote": "certificate copy delete enable password trust",
+    "resource": "reload",
     "sbd": "configure device purge",
 }
-"""By level, the commands that act on machines: their files, services and agents."""
+"""The commands of each level that change files, control services or run agents."""
 _WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount restart", "script": "json"}
-"""Those that may write to the CIB, although -w has nothing to wait for after them."""
+"""Commands that may write to the CIB although `Command.changes` is not set."""
 
 
-def acts_at_once(level: str, command: Command) -> bool:
-    """Whether --dry-run behind a command means something, although it is none that -w waits for."""
+def has_side_effects(level: str, command: Command) -> bool:
+    """Return whether a command changes files, controls services, runs agents or writes the CIB, according to this
+    module's tables.
+
+    Such a command always accepts --dry-run, regardless of its `Command.changes` flag.
+    """
     return any(command.name in table.get(level, "").split() for table in (_ON_MACHINES, _WRITING))
 
 
-def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
+def runs_on_copy(level: str, command: Command, arguments: list[str]) -> bool:
     """Whether --dry-run runs a command on a copy of the CIB."""
     if (level, command.name) == ("script", "json"):
         return '"run"' in arguments[0]
@@ -48,43 +53,42 @@ def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
 
 
 def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
-    """Raise Failure where a command would act on machines, and nothing is meant to be touched."""
+    """Raise Failure if a command would change real machines during a dry run or with a copy of the CIB."""
     if session.dry_run and (level, command.name) == ("resource", "restart"):
         raise trials.unsupported()
-    if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
+    if command.name not in _ON_MACHINES.get(level, "").split() or _is_read_only(level, command.name, arguments):
         return
     what = f"'{f'{level} {command.name}'.strip()}'"
     if not session.dry_run:
-        refuse_beside_the_node(session.backend, what)
-    elif not command.changes:  # the others say what they would do
-        text = f"--dry-run shows changes of the configuration only; {what} acts on machines, and was not carried out"
+        reject_on_trial_copy(session.backend, what)
+    elif not command.changes:  # commands with `changes` implement their own dry run
+        text = f"--dry-run shows configuration changes only; {what} acts on machines, so it was not run"
         raise CommandError(text, rc=exit_codes.UNIMPLEMENTED)
 
 
-def _only_looks(level: str, name: str, arguments: list[str]) -> bool:
+def _is_read_only(level: str, name: str, arguments: list[str]) -> bool:
     if name == "console":
         return arguments[0] not in ("enable", "disable", "open", "token", "certificate")
     return (level, name, *arguments[:1]) == ("sbd", "configure", "show")
 
 
-def try_out(session: ShellSession, run: Callable[[], None], *, cumulative: bool, reports: bool = True) -> None:
+def run_dry(session: ShellSession, run: Callable[[], None], *, cumulative: bool, reports: bool = True) -> None:
     """Run a command as a dry run, and print what it would change. Raises what the command raises.
 
     If `cumulative` is set, the whole session is a dry run, and later commands see the changes of this one.
     """
     backend, copy = session.backend, session.copy if session.has_copy else None
-    session.backend = trial = trial_of(session, backend) if cumulative else trials.DryRunBackend(backend)
+    session.backend = trial = dry_run_backend_for(session, backend) if cumulative else trials.DryRunBackend(backend)
     try:
         run()
     finally:
         if not cumulative:
             session.backend = backend
-            session.keep_copy(copy)
-    lines = trial.lines()
-    if reports:
-        session.out("\n".join(lines))
+            session.restore_copy(copy)
+    document, text = trial.take_report()
+    session.report(document, text if reports else "")
 
 
-def trial_of(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
-    """Return the dry run that collects this session's changes to a backend."""
+def dry_run_backend_for(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
+    """Return the session's dry-run wrapper for a CIB backend, which accumulates the simulated changes."""
     return session.dry_runs.setdefault(backend.name, trials.DryRunBackend(backend))

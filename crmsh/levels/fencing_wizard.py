@@ -1,61 +1,79 @@
-"""`crm cluster fence-setup`: from what this machine is to devices that were tried out, with fencing switched on."""
+"""`crm cluster fence-setup`: detect a suitable fence agent, test it, configure it and enable fencing."""
 
 from __future__ import annotations
 
 from getpass import getpass
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.configure_commit import report_problems, write_copy
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import CommandError, ShellSession
-from manage.actions.device_queries import run_locally
-from manage.actions.fencing_choice import SuitableAgent, choices
-from manage.actions.fencing_devices import (
-    Given,
-    OpenParameter,
-    WrongValue,
+from crmsh.levels.confirmations import can_prompt
+from manage.actions.fence_agent_detection import SuitableAgent, suggest_agents
+from manage.actions.fence_device_queries import run_locally
+from manage.actions.fence_device_setup import (
+    DeviceArguments,
+    InvalidDeviceArgument,
+    MissingParameter,
+    check_devices_locally,
     devices,
     lines,
     parse,
     questions,
-    try_out,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
-from manage.configuration.fencing_check import devices_for, fencing_ways
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.fencing_check import devices_for, fencing_device_sets
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
-from manage.ground.errors import did_you_mean
 from manage.language.parse import parse_line
 from manage.language.secret_values import is_secret
 from stonith.device_query import DeviceQuery
 from stonith.events import DevicesChanged
-from stonith.hosts import configured_check
+from stonith.host_mapping import configured_check
 from stonith.messages import DeviceAnswer
 
 
+class FencingSuggestions(Struct, frozen=True):
+    """The fence agents that suit this machine."""
+
+    agents: list[SuitableAgent]
+    nodes_without_device: list[str]
+
+
+class DeviceTests(Struct, frozen=True):
+    """The results of testing new fence devices from this node."""
+
+    answers: list[DeviceAnswer]
+
+
 def set_up(session: ShellSession, arguments: list[str]) -> None:
-    """Find an agent, ask for what it needs, try it out, and configure it for the nodes that lack a device."""
+    """Choose a fence agent, prompt for its parameters, test it, and configure it for nodes without a device."""
     session.drop_copy()
     nodes = fenceable_nodes(session.copy.document)
     if not nodes:
         raise CommandError("the configuration has no nodes yet: start the cluster on all of them first")
-    found, lacking = choices(), _without_device(session, nodes)
+    found, lacking = suggest_agents(), _without_device(session, nodes)
     if not arguments:
+        session.report(FencingSuggestions(found, lacking))
         if lacking != nodes:
             session.out(f"Nodes without a fencing device: {', '.join(lacking) or 'none'}")
-        _tell_choices(session, found)
-        if not has_person(session):
-            session.out("configure one: crm cluster fence-setup AGENT NAME=VALUE… (NODE:NAME=VALUE for one node)")
+        _print_choices(session, found)
+        if not can_prompt(session):
+            session.out(
+                "to configure a device, run 'crm cluster fence-setup AGENT NAME=VALUE…' (use "
+                "NODE:NAME=VALUE for per-node values)"
+            )
             return
     agent = arguments[0] if arguments else _choose(session, found)
     metadata = _metadata(agent)
     known = next((choice.values for choice in found if choice.agent == agent), ())
     try:
         given = parse([*(f"{name}={value}" for name, value in known), *arguments[1:]], nodes, metadata)
-    except WrongValue as error:
+    except InvalidDeviceArgument as error:
         raise CommandError(str(error)) from None
     if lacking:
         nodes = lacking
@@ -65,10 +83,12 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     made = devices(agent, metadata, nodes, given)
     taken = [device.id for device in made if session.copy.find(device.id) is not None]
     if taken and not lacking:
-        raise CommandError(f"{', '.join(taken)} is configured already: 'crm configure edit {taken[0]}' changes it")
+        raise CommandError(
+            f"{', '.join(taken)} is already configured: to change it, run 'crm configure edit {taken[0]}'"
+        )
     made = [replace(device, id=session.copy.free_id(device.id)) for device in made]
-    session.info(f"asking {agent} how the nodes are; nothing is switched")
-    _judge(session, try_out(made, nodes), nodes)
+    session.info(f"querying the power status of the nodes with {agent}; no node is fenced")
+    _check_results(session, check_devices_locally(made, nodes), nodes)
     try:
         load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
         _warn_of_levels(session, nodes)
@@ -78,7 +98,10 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
-    """Return the nodes that no enabled device can switch off. A device without a host list is queried."""
+    """Return the nodes that no enabled fence device can fence.
+
+    If a device has no configured host list, run its agent to find out which nodes it can fence.
+    """
     fencing = devices_of(session.copy.document, concurrent=True)
 
     def has_device(node: str) -> bool:
@@ -95,28 +118,30 @@ def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
 def _warn_of_levels(session: ShellSession, nodes: list[str]) -> None:
     fencing = devices_of(session.copy.document, concurrent=True)
     for node in nodes:
-        if devices_for(fencing, node) and not fencing_ways(fencing, node):
+        if devices_for(fencing, node) and not fencing_device_sets(fencing, node):
             session.warning(
                 f"{node} cannot be fenced until one of its fencing levels names the new device. "
                 "Add it with 'crm configure edit fencing_topology'."
             )
 
 
-def _tell_choices(session: ShellSession, found: list[SuitableAgent]) -> None:
+def _print_choices(session: ShellSession, found: list[SuitableAgent]) -> None:
     installed = agent_types("stonith")
     for choice in found:
         missing = "" if choice.agent in installed else " (not installed: package fence-agents)"
         session.out(f"{choice.agent}: {choice.why}{missing}")
         if choice.wizard:
-            session.out(f"  better with the times that the cloud advises: crm script run {choice.wizard}")
+            session.out(
+                f"  to use the cloud provider's recommended timeouts, run instead: crm script run {choice.wizard}"
+            )
     if not found:
-        session.out("nothing here tells how this machine could be fenced: 'crm ra list stonith' lists all agents")
+        session.out("no fence device was detected on this machine: run 'crm ra list stonith' to list all agents")
 
 
 def _choose(session: ShellSession, found: list[SuitableAgent]) -> str:
     assert session.ask is not None
     first = found[0].agent if found else ""
-    agent = session.ask(f"Which agent{f' (nothing: {first})' if first else ''}? ").strip() or first
+    agent = session.ask(f"Which agent{f' (default: {first})' if first else ''}? ").strip() or first
     if not agent:
         raise CommandError("nothing was configured: no agent was named")
     return agent
@@ -130,13 +155,13 @@ def _metadata(agent: str) -> AgentMetadata:
     return metadata
 
 
-def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: Given) -> None:
-    """Ask for what is missing, or say what it is. Raises CommandError."""
+def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: DeviceArguments) -> None:
+    """Prompt for missing parameters. Raise CommandError if a required one is not supplied."""
     wanted = questions(metadata, nodes, given)
-    if not has_person(session):
+    if not can_prompt(session):
         missing = [each for each in wanted if each.required]
         if missing:
-            raise CommandError("nothing was configured: something is missing", tuple(map(_missing, missing)))
+            raise CommandError("nothing was configured: required parameters are missing", tuple(map(_missing, missing)))
         return
     for question in wanted:
         assert session.ask is not None
@@ -148,28 +173,29 @@ def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], 
             raise CommandError(f"nothing was configured: {question.name} is missing")
 
 
-def _missing(question: OpenParameter) -> str:
+def _missing(question: MissingParameter) -> str:
     return f"  {f'{question.node}:' if question.node else ''}{question.name}=…  {question.text}"
 
 
-def _judge(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
-    """Tell what came of it. Raises CommandError where a node could not be fenced, unless that is forced."""
+def _check_results(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
+    """Print the test results. Raise CommandError if a node cannot be fenced, unless forced."""
+    session.report(DeviceTests(answers))
     for answer in answers:
-        about = f" about {answer.target}" if answer.target else ""
+        about = f" for {answer.target}" if answer.target else ""
         session.out(f"{answer.device}{about}: {'' if answer.ok else 'FAILED: '}{answer.text}")
     bad = [node for node in nodes if not any(each.ok and each.target == node for each in answers)]
     if bad and not session.force:
-        text = f"nothing was configured: {', '.join(bad)} could not be fenced with this (-F configures it all the same)"
+        text = f"nothing was configured: these settings cannot fence {', '.join(bad)} (-F configures them anyway)"
         raise CommandError(text)
 
 
 def _configure(session: ShellSession) -> None:
-    """Show it, ask, and write it as one change."""
+    """Show the new configuration, ask for confirmation and commit it."""
     session.out(text_of(session.copy, changed_objects(session.copy), session.style))
     if report_problems(session, since_base=True) and not session.force:
-        raise CommandError("nothing was configured: put the errors right, or use -F")
-    if not session.dry_run and not session.confirm("Configure this, and switch fencing on?", default=True):
+        raise CommandError("nothing was configured: fix the errors, or use -F")
+    if not session.dry_run and not session.confirm("Commit this configuration and enable fencing?", default=True):
         raise CommandError("nothing was configured")
     write_copy(session, session.force)
     if not session.dry_run:
-        session.info("fencing is on; 'crm cluster fence-test' asks the devices from every node")
+        session.info("fencing is enabled; run 'crm cluster fence-test' to test the devices from every node")

@@ -1,4 +1,4 @@
-"""Errors of this program itself: the session goes on, and what happened is kept for those who can repair it."""
+"""Report unexpected exceptions and save their tracebacks, without ending the session."""
 
 from __future__ import annotations
 
@@ -6,35 +6,38 @@ import os
 import traceback
 from pathlib import Path
 
-from crmsh.levels.framework import ShellSession
-from ipc.modes import make_directory
+from crmsh.levels.command_framework import ShellSession
+from ipc.files.permissions import make_directory
 from ipc.version import VERSION
-from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from manage.common.atomic_files import write_atomically
+from manage.common.tool_error import Failure
 
 
 def cache_directory() -> Path:
-    """Where the shell keeps what can be done without, made where it is missing. Raises OSError."""
+    """Return the shell's cache directory, creating it if necessary. Raise OSError on failure."""
     path = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "crm"
     make_directory(path, 0o700)
     return path
 
 
-def tell_unexpected(session: ShellSession, line: str, error: Exception) -> None:
-    """Say in one line what happened and where the details are; with `--debug` show them."""
+def report_unexpected(session: ShellSession, line: str, error: Exception) -> None:
+    """Report an unexpected exception in one line and save its traceback. With `--debug`, print the traceback."""
     what = " ".join(f"{type(error).__name__}: {error}".split())[:200]
     details = "".join(traceback.format_exception(error))
     if session.debug:
         session.error(f"unexpected error: {what}", details.splitlines())
         return
-    session.error(f"unexpected error: {what}; this is a fault of crm, not of the line: {_kept(line, details)}")
+    session.error(f"unexpected error: {what}; this is a bug in crm: {_save_traceback(line, details)}")
 
 
-def _kept(line: str, details: str) -> str:
-    """Keep the details and say where; the line is among them, so that only this user may read them."""
+def _save_traceback(line: str, details: str) -> str:
+    """Save a traceback to a file, and return a message that says where it is.
+
+    The file has mode 0600, because it includes the user's command line.
+    """
     try:
         path = cache_directory() / "last-error.txt"
-        write_whole(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)
+        write_atomically(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)
     except (Failure, OSError):
         return "'crm --debug' shows the details"
     return f"the details are in {path}"

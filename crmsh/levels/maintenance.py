@@ -1,11 +1,11 @@
-"""The maintenance level: the whole cluster, or one resource."""
+"""The `maintenance` level: maintenance mode for the whole cluster or for one resource."""
 
 from __future__ import annotations
 
 from crmsh.levels import resource_roles
-from crmsh.levels.agents_by_hand import act
-from crmsh.levels.framework import Command, Level, ShellSession, commands
-from manage.actions.editing import set_property
+from crmsh.levels.agent_commands import run_agent_action
+from crmsh.levels.command_framework import Command, Level, ShellSession, commands
+from manage.actions.edit_configuration import set_property
 
 
 def _set(session: ShellSession, arguments: list[str], value: str) -> None:
@@ -16,25 +16,48 @@ def _set(session: ShellSession, arguments: list[str], value: str) -> None:
 
 
 def on(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the cluster from acting."""
+    """Put the cluster or a resource in maintenance mode."""
     _set(session, arguments, "true")
 
 
 def off(session: ShellSession, arguments: list[str]) -> None:
-    """Let the cluster act again."""
+    """Take the cluster or a resource out of maintenance mode."""
     _set(session, arguments, "false")
 
 
 LEVEL = Level(
     name="maintenance",
-    summary="maintenance of the cluster or of a resource",
+    summary="control maintenance mode for the cluster or a resource",
     commands=commands(
-        Command("on", on, "on [RSC]", "keep the cluster from acting", maximum=1, arguments=("resource",), changes=True,
-                example="on db"),
-        Command("off", off, "off [RSC]", "let the cluster act again", maximum=1, arguments=("resource",), changes=True,
-                example="off db"),
-        Command("action", act, "action RSC ACTION", "run an action of the agent here, while in maintenance", minimum=2,
-                maximum=2, arguments=("primitive", "monitor|start|stop|promote|demote|validate-all"),
-                example="action db monitor"),
+        Command(
+            "on",
+            on,
+            "on [RSC]",
+            "enable maintenance mode",
+            maximum=1,
+            arguments=("resource",),
+            changes=True,
+            example="on db",
+        ),
+        Command(
+            "off",
+            off,
+            "off [RSC]",
+            "disable maintenance mode",
+            maximum=1,
+            arguments=("resource",),
+            changes=True,
+            example="off db",
+        ),
+        Command(
+            "action",
+            run_agent_action,
+            "action RSC ACTION",
+            "run an agent action for a resource in maintenance mode",
+            minimum=2,
+            maximum=2,
+            arguments=("primitive", "monitor|start|stop|promote|demote|validate-all"),
+            example="action db monitor",
+        ),
     ),
-)  # fmt: skip
+)

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
+
 from cib.configuration import fenceable_nodes, voteless_nodes
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
-from ipc.on_demand import on_demand
-from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.fencing_now import request_fencing
-from manage.actions.leftovers import remove_node_everywhere
+from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
+from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.json_documents import Names, Value
+from ipc.lazy_import import on_demand
+from manage.actions.cleanup_targets import remove_node_everywhere
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
     Lifetime,
     add_node,
@@ -23,9 +26,9 @@ from manage.actions.nodes import (
     node_element,
     set_attribute,
 )
-from manage.backend import own_name
+from manage.cib_backend import own_name
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import node_is_online
+from manage.status.queries import node_is_online
 
 if TYPE_CHECKING:
     from crmsh.shell import value_completion
@@ -33,8 +36,26 @@ else:
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
-def _acting(run: Run) -> Run:
-    """Turn what an action refuses into a command's error."""
+class ConfiguredNode(Struct, frozen=True):
+    """A node with its permanent attributes. If several sets define a name, the first value is reported."""
+
+    name: str
+    id: str
+    type: str
+    """`member`, `remote` or `ping`."""
+    online: bool
+    attributes: dict[str, str]
+    utilization: dict[str, str]
+
+
+class ConfiguredNodes(Struct, frozen=True):
+    """The configured nodes."""
+
+    nodes: list[ConfiguredNode]
+
+
+def _with_command_errors(run: Run) -> Run:
+    """Wrap a command so that an ActionError becomes a CommandError."""
 
     def guarded(session: ShellSession, arguments: list[str]) -> None:
         try:
@@ -46,20 +67,34 @@ def _acting(run: Run) -> Run:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Nodes and their attributes."""
+    """Print nodes and their attributes."""
     copy = read_copy(session.backend)
     nodes = [node_element(copy, name) for name in arguments or copy.all_node_names()]
-    for node in nodes:
-        kind = node.get("type") or "member"
-        online = node_is_online(copy.cib, node.get("uname", ""))
-        session.out(f"{node.get('uname')}({node.get('id')}): {kind}{'' if online else '(offline)'}")
+    described = [_described(copy, node) for node in nodes]
+    if session.json:
+        session.report(ConfiguredNodes(described))
+        return
+    for node, each in zip(nodes, described, strict=True):
+        session.out(f"{each.name}({each.id}): {each.type}{'' if each.online else '(offline)'}")
         for content in children(node):
             pairs = [pair for pair in children(content) if pair.tag == "nvpair"]
             session.out("".join(f"\t{pair.get('name')}={pair.get('value')}\n" for pair in pairs))
 
 
+def _described(copy: WorkingCopy, node: Element) -> ConfiguredNode:
+    name, kind = node.get("uname", ""), node.get("type") or "member"
+    attributes, utilization = (
+        {pair.get("name", ""): pair.get("value", "") for pair in reversed(node.findall(f"{tag}/nvpair[@name]"))}
+        for tag in ("instance_attributes", "utilization")
+    )
+    return ConfiguredNode(name, node.get("id", ""), kind, node_is_online(copy.cib, name), attributes, utilization)
+
+
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """The nodes as XML."""
+    """Print the CIB's nodes section as XML."""
+    if session.json:
+        show(session, [])
+        return
     copy = read_copy(session.backend)
     for section in children(copy.root):
         if section.tag == "nodes":
@@ -67,13 +102,13 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime]:
-    """Nodes (all with --all, this one when none is named) and the lifetime."""
+    """Parse the arguments into node names (by default the local node) and a lifetime."""
     lifetime: Lifetime = "forever"
     names: list[str] = []
     for word in words:
         if word == "--all":
             copy = read_copy(session.backend)
-            # What runs in a guest or container goes with its host, and comes back with it.
+            # Omit guest and bundle nodes: their resources stop and start with their host.
             names += dict.fromkeys((*copy.node_names(), *fenceable_nodes(copy.document)))
         elif word == "reboot":
             lifetime = "reboot"
@@ -83,7 +118,7 @@ def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime
 
 
 def standby(session: ShellSession, arguments: list[str]) -> None:
-    """Let nodes run nothing."""
+    """Put nodes in standby."""
     names, lifetime = _names(session, arguments)
     copy = read_copy(session.backend)
     for name in names:
@@ -92,7 +127,9 @@ def standby(session: ShellSession, arguments: list[str]) -> None:
         if lifetime == "reboot" and not session.backend.live:
             node = node_element(copy, name)
             if find_attribute(copy, node, "standby", "reboot") is None and not _has_status(copy, node):
-                session.warning(f"'{name}' has no status in the file: standby until its next boot means nothing there")
+                session.warning(
+                    f"'{name}' has no status in this CIB file, so standby with the lifetime 'reboot' has no effect"
+                )
                 continue
         change_attribute(session.backend, name, "standby", "on", lifetime)
 
@@ -105,7 +142,7 @@ def _has_status(copy: WorkingCopy, node: Element) -> bool:
 
 
 def online(session: ShellSession, arguments: list[str]) -> None:
-    """Let nodes run resources again."""
+    """Take nodes out of standby."""
     names, _ = _names(session, arguments)
     for name in names:
         if not end_standby(session.backend, name):
@@ -126,12 +163,12 @@ def _maintenance(session: ShellSession, arguments: list[str], value: str) -> Non
 
 
 def maintenance(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the cluster from acting on a node."""
+    """Put a node in maintenance mode."""
     _maintenance(session, arguments, "on")
 
 
 def ready(session: ShellSession, arguments: list[str]) -> None:
-    """Let the cluster act on a node again."""
+    """Take a node out of maintenance mode."""
     _maintenance(session, arguments, "off")
 
 
@@ -144,7 +181,7 @@ def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
             place = find_attribute(copy, node_element(copy, node), name, lifetime, tag)
             if place is None:
                 raise CommandError(f"node '{node}' has no attribute '{name}'")
-            session.out(f"scope={scope}  name={name} value={place.value}")
+            session.report(Value(place.value), f"scope={scope}  name={name} value={place.value}")
             return
         if verb not in ("set", "delete") or (verb == "set") != (len(arguments) == 4):
             raise CommandError("expected: NODE set NAME VALUE, NODE delete NAME or NODE show NAME")
@@ -153,12 +190,12 @@ def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
             node_element(read_copy(session.backend), node)
             change_attribute(session.backend, node, name, value, lifetime)
             return
-        _change_kept(session, node, name, value, tag)
+        _change_permanent(session, node, name, value, tag)
 
     return run
 
 
-def _change_kept(session: ShellSession, node: str, name: str, value: str | None, tag: str) -> None:
+def _change_permanent(session: ShellSession, node: str, name: str, value: str | None, tag: str) -> None:
     done: list[str] = []
 
     def change(copy: WorkingCopy) -> None:
@@ -176,9 +213,9 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     """Fence a node now."""
     name = arguments[0]
     node_element(read_copy(session.backend), name)
-    has_person(session)
-    if not session.confirm(f"Fence node {name}: it will be powered off or reset. Go on?"):
-        raise CommandError(f"'{name}' was not fenced: say yes, or use -F")
+    can_prompt(session)
+    if not session.confirm(f"Fence node {name}: it will be powered off or reset. Continue?"):
+        raise CommandError(f"'{name}' was not fenced: confirm at the prompt, or use -F")
     try:
         request_fencing(session.backend.client(), name)
     except ClientError as error:
@@ -186,22 +223,14 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     session.info(f"'{name}' was fenced")
 
 
-def _about_clearstate() -> str:
-    return (
-        "Warning: this command does not check the node and does not power it off. The\n"
-        "cluster starts the node's resources elsewhere at once. If the node is still\n"
-        "running, they run twice and can corrupt data.\n\n"
-        "Use it when fencing has failed. First make sure that the node is powered off,\n"
-        "for example at its BMC. Always give NODE: the default is the local node."
-    )
-
-
 def clearstate(session: ShellSession, arguments: list[str]) -> None:
     """Declare a node down without fencing it, after a confirmation."""
     name = arguments[0] if arguments else own_name(session.backend)
-    has_person(session)
-    if not session.confirm(f"Is node {name} certainly off, with nothing of it running? Data can be lost if it is not."):
-        raise CommandError(f"nothing was done about '{name}': say yes, or use -F")
+    can_prompt(session)
+    if not session.confirm(
+        f"If node {name} is still running, this can corrupt data. Have you verified that it is powered off?"
+    ):
+        raise CommandError(f"'{name}' was not declared down: confirm at the prompt, or use -F")
     try:
         session.backend.client().confirm_fenced(name)
     except ClientError as error:
@@ -209,7 +238,7 @@ def clearstate(session: ShellSession, arguments: list[str]) -> None:
 
 
 def add(session: ShellSession, arguments: list[str]) -> None:
-    """Give a new node a vote."""
+    """Add a node to the cluster configuration, which gives it a quorum vote."""
     _check_new(session, arguments)
 
     of_ring = dict(session.backend.client().state().node_ids) if session.backend.live else {}
@@ -219,81 +248,194 @@ def add(session: ShellSession, arguments: list[str]) -> None:
             add_node(copy, name, str(of_ring.get(name, "")))
 
     edit(session.backend, change, session.force)
-    session.info(f"{', '.join(arguments)}: in the list of nodes, with a vote")
+    session.info(f"{', '.join(arguments)}: added to the node list, with a vote")
 
 
 def _check_new(session: ShellSession, names: list[str]) -> None:
-    """A node that has a vote and is not there makes majorities harder to reach, and counts as lost: fencing hits it."""
+    """Refuse to add nodes that have not joined the cluster yet, unless forced.
+
+    A configured node that is absent raises the quorum threshold, and is considered lost and fenced.
+    """
     if not session.backend.live:
         return
     members = session.backend.client().state().members
-    voteless = voteless_nodes(session.backend.parsed())  # these are refused whatever is forced
+    voteless = voteless_nodes(session.backend.parsed())  # these are rejected later, even when forced
     absent = ", ".join(name for name in names if name not in members and name not in voteless)
     if not absent:
         return
     text = (
-        f"{absent} is not in the cluster yet: start heartbeat there first (same authkeys, all nodes listed); "
-        "it joins without a vote, and 'crm node add' then gives it one"
+        f"{absent} is not in the cluster yet: start heartbeat there first, with the same authkeys file "
+        "and with all nodes listed in ha.cf. The node joins without a quorum vote. Then run 'crm node "
+        "add' to give it one"
     )
-    risk = "Before that it would count as lost: with fencing on it is fenced at once, and changes may need --force"
+    risk = (
+        "If added now, the node is considered lost: it is fenced if fencing is enabled, and configuration "
+        "changes may need --force"
+    )
     if not session.force:
-        raise CommandError(text, (f"{risk} (--force adds it all the same)",))
+        raise CommandError(text, (f"{risk} (--force adds it anyway)",))
     session.warning(f"{text}. {risk}")
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
-    """Take a node that is down out of the cluster."""
+    """Remove offline nodes from the CIB."""
     words = [word for word in arguments if word not in ("-f", "--force", "force")]
     for name in words:
         copy, is_forced = read_copy(session.backend), session.force or words != arguments
         if name in voteless_nodes(copy.document) and name not in copy.member_names() and not is_forced:
-            raise CommandError(f"node '{name}' is brought by a resource: stop and delete that first, or use --force")
+            raise CommandError(
+                f"node '{name}' is defined by a resource: stop and delete that resource first, or use --force"
+            )
         if node_is_online(copy.cib, name) and not is_forced:
             raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
         remove_node_everywhere(session.backend, name, session.force)
 
 
 def server(session: ShellSession, arguments: list[str]) -> None:
-    """Host names of nodes."""
-    session.out("\n".join(arguments or read_copy(session.backend).node_names()))
+    """Print the host names of nodes."""
+    names = arguments or read_copy(session.backend).node_names()
+    session.report(Names(names), "\n".join(names))
 
 
 _VALUE = ("node", "set|delete|show", "", "")
 LEVEL = Level(
     name="node",
-    summary="standby, maintenance, attributes, fencing, adding and removing nodes",
+    summary="manage nodes: standby, maintenance, attributes and fencing",
     commands=commands(
-        Command("show", _acting(show), "show [NODE…]", "nodes and their attributes", aliases=("list",),
-                arguments=("node",), repeat=True, example="show n1"),
-        Command("status", _acting(status), "status", "the nodes as XML", example="status"),
-        Command("standby", _acting(standby), "standby [NODE…|--all] [reboot|forever]", "let nodes run nothing",
-                arguments=("node",), repeat=True, changes=True, example="standby n2"),
-        Command("online", _acting(online), "online [NODE…|--all]", "let nodes run resources again",
-                arguments=("node",), repeat=True, changes=True, example="online n2"),
-        Command("maintenance", _acting(maintenance), "maintenance [NODE]", "keep the cluster from acting on a node",
-                maximum=1, arguments=("node",), changes=True, example="maintenance n2"),
-        Command("ready", _acting(ready), "ready [NODE]", "end the maintenance of a node", maximum=1,
-                arguments=("node",), changes=True, example="ready n2"),
-        Command("attribute", _acting(_attribute_command("instance_attributes", "forever")),
-                "attribute NODE {set NAME VALUE|delete NAME|show NAME}", "an attribute of a node", minimum=3,
-                maximum=4, complete=value_completion.node_attribute, changes=True, example="attribute n1 set rack 4"),
-        Command("utilization", _acting(_attribute_command("utilization", "forever")),
-                "utilization NODE {set NAME VALUE|delete NAME|show NAME}", "the capacity of a node", minimum=3,
-                maximum=4, complete=value_completion.node_utilization, changes=True,
-                example="utilization n1 set memory 4096"),
-        Command("status-attr", _acting(_attribute_command("instance_attributes", "reboot")),
-                "status-attr NODE {set NAME VALUE|delete NAME|show NAME}", "an attribute until the next boot",
-                minimum=3, maximum=4, arguments=_VALUE, changes=True, example="status-attr n1 show pingd"),
-        Command("fence", _acting(fence), "fence NODE", "fence a node now", minimum=1, maximum=1,
-                arguments=("node",), changes=True, example="fence n2"),
-        Command("clearstate", _acting(clearstate), "clearstate [NODE]",
-                "declare a powered-off node down, without fencing it", maximum=1, more=_about_clearstate,
-                arguments=("node",), changes=True, example="clearstate n2"),
-        Command("add", _acting(add), "add NODE…", "give a new node a vote", minimum=1, changes=True,
-                example="add n3"),
-        Command("delete", _acting(delete), "delete [--force] NODE…", "take a node that is down out of the cluster",
-                aliases=("rm",), minimum=1, arguments=("node",), repeat=True, changes=True, example="delete n3"),
-        Command("server", _acting(server), "server [NODE…]", "host names of nodes", arguments=("node",), repeat=True,
-                example="server n1"),
+        Command(
+            "show",
+            _with_command_errors(show),
+            "show [NODE…]",
+            "show nodes and their attributes",
+            aliases=("list",),
+            arguments=("node",),
+            repeat=True,
+            example="show n1",
+        ),
+        Command("status", _with_command_errors(status), "status", "show the nodes as XML", example="status"),
+        Command(
+            "standby",
+            _with_command_errors(standby),
+            "standby [NODE…|--all] [reboot|forever]",
+            "move all resources off nodes",
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="standby n2",
+        ),
+        Command(
+            "online",
+            _with_command_errors(online),
+            "online [NODE…|--all]",
+            "take nodes out of standby",
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="online n2",
+        ),
+        Command(
+            "maintenance",
+            _with_command_errors(maintenance),
+            "maintenance [NODE]",
+            "put a node in maintenance mode",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="maintenance n2",
+        ),
+        Command(
+            "ready",
+            _with_command_errors(ready),
+            "ready [NODE]",
+            "take a node out of maintenance mode",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="ready n2",
+        ),
+        Command(
+            "attribute",
+            _with_command_errors(_attribute_command("instance_attributes", "forever")),
+            "attribute NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a permanent node attribute",
+            minimum=3,
+            maximum=4,
+            complete=value_completion.node_attribute,
+            changes=True,
+            example="attribute n1 set rack 4",
+        ),
+        Command(
+            "utilization",
+            _with_command_errors(_attribute_command("utilization", "forever")),
+            "utilization NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a node's capacity",
+            minimum=3,
+            maximum=4,
+            complete=value_completion.node_utilization,
+            changes=True,
+            example="utilization n1 set memory 4096",
+        ),
+        Command(
+            "status-attr",
+            _with_command_errors(_attribute_command("instance_attributes", "reboot")),
+            "status-attr NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a transient node attribute",
+            minimum=3,
+            maximum=4,
+            arguments=_VALUE,
+            changes=True,
+            example="status-attr n1 show pingd",
+        ),
+        Command(
+            "fence",
+            _with_command_errors(fence),
+            "fence NODE",
+            "fence a node now",
+            minimum=1,
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="fence n2",
+        ),
+        Command(
+            "clearstate",
+            _with_command_errors(clearstate),
+            "clearstate [NODE]",
+            "declare a powered-off node down, without fencing it",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="clearstate n2",
+        ),
+        Command(
+            "add",
+            _with_command_errors(add),
+            "add NODE…",
+            "give a new node a quorum vote",
+            minimum=1,
+            changes=True,
+            example="add n3",
+        ),
+        Command(
+            "delete",
+            _with_command_errors(delete),
+            "delete [--force] NODE…",
+            "remove offline nodes from the CIB",
+            aliases=("rm",),
+            minimum=1,
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="delete n3",
+        ),
+        Command(
+            "server",
+            _with_command_errors(server),
+            "server [NODE…]",
+            "show the host names of nodes",
+            arguments=("node",),
+            repeat=True,
+            example="server n1",
+        ),
     ),
-)  # fmt: skip
+)

@@ -1,155 +1,225 @@
-"""`cluster remove`: stops nodes and takes them out of the configuration of the cluster, one after the other.
+"""`crm cluster remove`: stop nodes and remove them from the cluster configuration.
 
-A member hears of it through the cluster, and stops itself. Others are reached over ssh.
+A member receives the request through the cluster and stops itself. Other nodes are stopped over ssh.
 
-One at a time, because each vote that goes makes a majority of those that stay easier to reach: of three nodes two may
-go, while both at once would leave the last one without quorum.
+Nodes are removed one at a time, because each removal lowers the quorum threshold. Removing two of three nodes at once
+would leave the last node without quorum.
 """
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import suppress
 from functools import partial
 
 from cib.configuration import voters
 from crmd.client import ClientError
-from crmd.remote_access.machines import DIRECTORY
+from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_nodes
-from crmsh.levels.cluster_leave import change_files, empty
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import YES, CommandError, ShellSession
-from heartbeat.addresses import is_loopback
+from crmsh.levels.cluster_leave import change_files, evacuate_node
+from crmsh.levels.command_framework import YES, CommandError, ShellSession
+from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.unattended_setup import IF_NEEDED, SetupResult
+from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_editing import without_node
-from heartbeat.corosync.ring_files import CONF, KEY
+from heartbeat.corosync.config_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
-from host.corosync import here
-from host.corosync.rollout import Rollout
-from host.health.members_alike import unclaimed
-from host.joining.machine import addresses_of
+from heartbeat.ip_addresses import is_loopback
+from host.corosync import local_corosync, node_list
+from host.corosync.config_rollout import Rollout
+from host.health.node_consistency import unused_addresses
+from host.joining.host_facts import addresses_of
 from host.joining.node_removal import REMOVED
-from host.joining.remote_side import remote_names
+from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.actions.editing import ActionError, edit, read_copy
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
-from manage.actions.nodes import forget_node_status, node_element, remove_node
-from manage.actions.other_nodes import NodeResult, is_here, run_on, why
+from manage.actions.nodes import delete_node_status, node_element, remove_node
+from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
-from manage.status.activity import node_is_online, running_on
+from manage.status.queries import node_is_online, running_on
 
 FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
-"""How crmsh's scripts say which node is meant."""
+"""crmsh's option for naming the node, accepted for compatibility."""
 _DEVICE = "--qdevice"
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = (
     f'rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
     'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
 )
-"""As `host.joining.node_removal` does it there."""
+"""The shell equivalent of what `host.joining.node_removal` does on the removed node."""
 _PUT_AWAY_COROSYNC = f'for file in {CONF} {KEY}; do [ ! -e "$file" ] || mv "$file" "$file$2"; done; '
-GOODBYE_S_MAX = 60.0
-"""A node that has stopped is seen to be gone long before."""
+LEAVE_S_MAX = 60.0
+"""Generous timeout for a stopped node to disappear from the membership."""
 
 
 def remove(session: ShellSession, arguments: list[str]) -> None:
-    """Take nodes out of the cluster for good."""
-    cluster_remote_nodes.refuse_here("remove")
+    """Remove nodes from the cluster permanently."""
+    cluster_remote_nodes.reject_on_remote_node("remove")
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
-        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE):
-            raise CommandError(f"remove: unknown option '{option}': expected -F, -y or --qdevice")
+        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE, IF_NEEDED):
+            raise CommandError(f"remove: unknown option '{option}': expected -F, -y, --if-needed or --qdevice")
     force = session.force or any(option in FORCE for option in options)
     names = list(dict.fromkeys(word for word in arguments if word not in options))
     if _DEVICE in options:
         if names:
             raise CommandError(f"remove: {_DEVICE} takes no node")
+        if IF_NEEDED in options:
+            raise CommandError(f"remove: {IF_NEEDED} applies only to nodes")
         cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
+        session.report(SetupResult("changed"))
         return
     if not names:
-        raise CommandError("remove: which node? usage: remove [-F] [-y] NODE…")
+        raise CommandError("remove: no node was given; usage: remove [-F] [-y] NODE…")
+    unfinished: list[str] = []
+    if IF_NEEDED in options:
+        names, unfinished = _still_present(session, names)
+        if not names:
+            session.report(SetupResult("unchanged"))
+            return
     remotes = [name for name in names if name in remote_names(session.backend.parsed())]
-    members = [name for name in names if name not in remotes]
+    members = [name for name in names if name not in (*remotes, *unfinished)]
     _check(session, members, force)
-    question = f"Stop {', '.join(names)}, and take {'it' if len(names) == 1 else 'them'} out of the cluster for good?"
-    has_person(session)
+    question = f"Stop {', '.join(names)} and remove {'it' if len(names) == 1 else 'them'} from the cluster permanently?"
+    can_prompt(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
-        raise CommandError("nothing was removed: say yes, or use -y")
+        raise CommandError("nothing was removed: confirm at the prompt, or use -y")
+    for name in unfinished:
+        session.info(f"{name} was only partly removed: it has already lost its quorum vote")
+        if not session.dry_run and name in session.backend.client().state().members:
+            _make_leave(session, name)
+        _remove_traces(session, name)
     for name in remotes:
-        _empty_remote(session, name, force)
-        cluster_remote_nodes.forget(session, name, force)
+        _evacuate_remote(session, name, force)
+        cluster_remote_nodes.remove_remote_node(session, name, force)
     for name in members:
         _remove(session, name, force)
+    session.report(SetupResult("changed"))
 
 
-def _empty_remote(session: ShellSession, name: str, force: bool) -> None:
-    """Raises CommandError where something may run on there, and nobody would know."""
+def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], list[str]]:
+    """Return two lists: the nodes in `names` that are not yet fully removed, and the subset of those that are already
+    gone from the CIB.
+
+    After an interrupted removal, a node can be gone from the CIB but still be a member, or still be listed in ha.cf or
+    corosync.conf.
+    """
+    state, copy = session.backend.client().state(), read_copy(session.backend)
+    if not state.quorate:
+        raise CommandError("this node has no quorum, so its node list may be outdated: nothing was removed")
+    configured = {*copy.all_node_names(), *(name for name in names if copy.find_node(name) is not None)}
+    present = {*configured, *state.members, *_nodes_of_stack()}
+    for name in names:
+        if name == state.node:
+            raise CommandError(f"'{name}' is the local node: run 'crm cluster leave' to remove it")
+        if name not in present:
+            session.info(f"{name} is not a node of this cluster")
+    names = [name for name in names if name in present]
+    return names, [name for name in names if name not in configured]
+
+
+def _nodes_of_stack() -> list[str]:
+    """Return the nodes in the local corosync.conf or ha.cf."""
+    if local_corosync.is_engine():
+        with local_corosync.conf_errors_as_failure():
+            return [node.name for node in node_list.listed(local_corosync.read_root())]
+    path = NodeDirectories.from_environment().config / "ha.cf"
+    config = read_ha_cf(path, os.uname().nodename).config
+    if config is None:
+        raise CommandError(f"{path} has errors: run 'heartbeat check' for details")
+    return list(config.nodes)
+
+
+def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
+    """Move all resources off a remote node. Raise CommandError if any could be left running unmanaged."""
     if not running_on(session.read_cib(), name):
         return
     if session.backend.live and not session.dry_run:
-        session.info(f"moving away what runs on {name}")
-        empty(session, name, force)
+        session.info(f"moving resources off {name}")
+        evacuate_node(session, name, force)
     elif not (force or session.dry_run):
-        raise CommandError(f"resources run on {name}: --force removes it all the same")
+        raise CommandError(f"resources are running on {name}: use --force to remove it anyway")
 
 
 def _check(session: ShellSession, names: list[str], force: bool) -> None:
-    """Refuse what can't be done, before anything is: unknown nodes, this one, the last one, nodes that are in use."""
+    """Check that nodes can be removed, before changing anything.
+
+    Reject unknown nodes, the local node, the last node and nodes that run resources.
+    """
     copy = read_copy(session.backend)
     for name in names:
         try:
             node_element(copy, name)
         except ActionError as error:
             raise CommandError(error.text, rc=error.rc) from None
-        if is_here(name):
-            raise CommandError(f"'{name}' is this node: 'crm cluster leave' takes it out of the cluster")
+        if is_local_node(name):
+            raise CommandError(f"'{name}' is the local node: run 'crm cluster leave' to remove it")
     if set(names) >= set(voters(session.backend.parsed())):
-        raise CommandError("no node would be left: 'crm cluster stop --all' ends the cluster")
+        raise CommandError("cannot remove all nodes: to stop the cluster, run 'crm cluster stop --all'")
     if force:
         return
     refuse_loss_of_fencing(session.backend.parsed(), names)
     cib = session.read_cib()
     used = [f"{name} ({', '.join(found)})" for name in names if (found := running_on(cib, name))]
     if used:
-        text = f"resources run on {', '.join(used)}: 'crm node standby {names[0]}' moves them away"
-        raise CommandError(f"{text}, --force stops them there and removes the node all the same")
+        text = f"resources are running on {', '.join(used)}: run 'crm node standby {names[0]}' to move them"
+        raise CommandError(f"{text}, or use --force to stop them there and remove the node anyway")
 
 
 def _remove(session: ShellSession, name: str, force: bool) -> None:
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
-    on_corosync = session.backend.live and here.is_engine()
+    on_corosync = session.backend.live and local_corosync.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
-    is_member = _can_be_told(session, name)
+    is_member = _is_removable_via_cluster(session, name)
     if is_member and not session.dry_run:
         _dismiss(session, name, force)
     else:
         if not session.dry_run:
             _stop(session, name, ha_cf, force)
         elif session.backend.live and not is_member:
-            session.warning(f"the real command first stops {name} over ssh. The dry run has not checked that it can.")
+            session.warning(
+                f"without --dry-run, this command first stops {name} over ssh. The dry run has not checked "
+                "that this step would succeed."
+            )
         edit(session.backend, partial(remove_node, name=name), force)
-    forget_node_status(session.backend, name, name)
+    if not session.dry_run:
+        session.info(f"{name} is stopped and no longer has a vote")
+    _remove_traces(session, name)
+
+
+def _remove_traces(session: ShellSession, name: str) -> None:
+    """Finish removing a node that no longer counts towards quorum.
+
+    Delete it from the CIB status section, and from ha.cf or corosync.conf on the other nodes.
+    """
+    ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
+    delete_node_status(session.backend, name, name)
     if session.dry_run:
         return
-    session.info(f"{name} is stopped and has no vote any more")
-    if on_corosync:
+    if session.backend.live and local_corosync.is_engine():
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
-        rollout.wait_until_in_force()
-        cluster_on_corosync.tell_off(session, rollout.off)
+        rollout.wait_until_applied()
+        cluster_on_corosync.warn_offline_nodes(session, rollout.off)
         return
-    problems = _forget(session, name, ha_cf)
+    problems = _remove_from_ha_cf(session, name, ha_cf)
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
     if problems:
-        text = f"{name} is removed, but {ha_cf} still names it on {', '.join(problems)}"
-        raise CommandError(f"{text}: take it out of the 'node' lines there, and its 'ucast' lines")
+        text = f"{name} was removed, but is still listed in {ha_cf} on {', '.join(problems)}"
+        raise CommandError(f"{text}: remove it from the 'node' and 'ucast' lines there")
 
 
-def _can_be_told(session: ShellSession, name: str) -> bool:
-    """Whether the node is a member, and all members know how one is dismissed."""
+def _is_removable_via_cluster(session: ShellSession, name: str) -> bool:
+    """Return whether a node can be removed by a request sent over the cluster's own links.
+
+    The node must be a current member, and all members must support that request.
+    """
     if not session.backend.live or name not in session.backend.client().state().members:
         return False
     try:
@@ -162,67 +232,88 @@ def _can_be_told(session: ShellSession, name: str) -> bool:
 
 
 def _dismiss(session: ShellSession, name: str, force: bool) -> None:
-    """Have a member leave for good. Raises CommandError where it does not."""
-    empty(session, name, force)
+    """Move a running node's resources away, delete it from the configuration and make it leave the cluster permanently.
+
+    Raise CommandError if it does not leave.
+    """
+    evacuate_node(session, name, force)
     edit(session.backend, partial(remove_node, name=name), force)
+    _make_leave(session, name)
+
+
+def _make_leave(session: ShellSession, name: str) -> None:
     change_files(session, RemoveNode(name, ends=True))
     _wait_until_gone(session, name, STOP_S_MAX)
 
 
-def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
-    """Have all others forget the node; what went wrong, by node."""
+def _remove_from_ha_cf(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
+    """Remove the node from ha.cf on all other nodes, and return the errors by node."""
     addresses = _addresses(session, name)
     if session.backend.live:
         try:
             told = session.backend.client().change_files(RemoveNode(name, addresses=addresses))
         except ClientError:
-            pass  # a member of an earlier version can't do that
+            pass  # a member with an earlier version does not support this; edit the files instead
         else:
-            return dict.fromkeys(told.off, "is off")
+            return dict.fromkeys(told.off, "is offline")
     nodes = list(voters(session.backend.parsed()))
     return change_file(nodes, ha_cf, partial(without_node, node=name, addresses=addresses))
 
 
 def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
-    """Of a node that is gone, which the members may never have heard: what its name leads to, and what nobody has."""
+    """Return the likely addresses of a node that is being removed.
+
+    These are the addresses that its name resolves to, and configured addresses that belong to no member. They must be
+    inferred, because the members may never have received a packet from the node.
+    """
     found = [address for address in addresses_of(name) if not is_loopback(address)]
     if session.backend.live:
         with suppress(ClientError):
             members = session.backend.client().change_files(None, trial=True).members
             now = {member.node: member.taken.now for member in members if member.taken.now is not None}
-            found += [address for addresses in unclaimed(now, name).values() for address in addresses]
+            found += [address for addresses in unused_addresses(now, name).values() for address in addresses]
     return tuple(dict.fromkeys(found))
 
 
 def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
-    """Stop a node and keep it from starting again. Raises CommandError where it may still be running."""
-    on_corosync = here.is_engine()
+    """Stop the cluster services on a node and prevent them from starting again.
+
+    Raise CommandError if they may still be running.
+    """
+    on_corosync = local_corosync.is_engine()
     stopped = run_on(
         [name], ["crm", "cluster", "stop"] if on_corosync else ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True
     )[0]
     if stopped.code:
         _accept_unstopped(session, stopped, ha_cf, force)
         return
-    _wait_until_gone(session, name, GOODBYE_S_MAX)
-    # Without the file it can't start: it would join again at its next boot.
+    _wait_until_gone(session, name, LEAVE_S_MAX)
+    # Move ha.cf aside, or the node would rejoin at its next boot.
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
     aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
     if aside.code:
-        session.warning(f"{name}: {why(aside)}; with {ha_cf} it comes back into the cluster at its next start")
+        session.warning(
+            f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, "
+            "or it will rejoin the cluster at its next start"
+        )
 
 
 def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:
-    """Go on without a node that could not be stopped, if that is wanted and it is not a member. Raises CommandError."""
+    """Decide whether removal may continue for a node that could not be stopped.
+
+    It may continue only if the node is offline and `force` is set. Otherwise, raise CommandError.
+    """
     name = stopped.node
-    text = f"{name} {'did not stop' if stopped.reached else 'was not reached over ssh'} ({why(stopped)})"
+    text = f"{name} {'did not stop' if stopped.reached else 'is unreachable over ssh'} ({command_error_text(stopped)})"
     if node_is_online(session.read_cib(), name):
-        raise CommandError(f"{text} and is in the cluster: enter 'heartbeat stop' there, then remove it")
+        raise CommandError(f"{text} and is still a member: run 'heartbeat stop' on it, then remove it")
     if not force:
-        ways = "if it runs, 'crm cluster leave' there removes it, if it is gone for good, --force here"
+        ways = "if the node is running, run 'crm cluster leave' on it; if it no longer exists, use --force"
         raise CommandError(f"{text}; it was not removed: {ways}")
     session.warning(
-        f"{text}. Make sure that it is off: the cluster may start elsewhere what ran there. Before it is switched on "
-        f"again, remove {ha_cf} from its disk, or it comes back into the cluster"
+        f"{text}. Make sure that it is powered off, because the cluster may start its resources "
+        f"elsewhere. Before you power it on again, remove {ha_cf} from its disk, or it will rejoin the "
+        "cluster"
     )
 
 
@@ -230,5 +321,7 @@ def _wait_until_gone(session: ShellSession, name: str, seconds: float) -> None:
     deadline = time.monotonic() + seconds
     while session.backend.live and name in session.backend.client().state().members:
         if time.monotonic() > deadline:
-            raise CommandError(f"{name} was told to stop, and is still there: 'heartbeat status' on it says why")
+            raise CommandError(
+                f"{name} was asked to stop but is still a member: run 'heartbeat status' on it for the reason"
+            )
         time.sleep(0.1)

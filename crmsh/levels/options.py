@@ -1,16 +1,19 @@
-"""The options level: what a person prefers, in this session and in the file that keeps it."""
+"""The `options` level, which shows, sets and saves the user's shell preferences."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmsh.caller.preferences import PREFERENCES, checked, keep, name_of
-from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
-from manage.ground.errors import did_you_mean
+from crmsh.invocation.preferences import PREFERENCES, canonical_name, checked, save_preferences
+from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.json_documents import Settings
+from manage.common.crm_syntax_errors import did_you_mean
+
+_EXAMPLE_VALUES = {"editor": "vi", "pager": "less", "user": "alice", "obscure-pattern": "'passw* | ip'"}
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Options that differ from the defaults, all, or one."""
+    """Print one preference, all preferences, or those that differ from their defaults."""
     values = {name: session.preference(name) for name in PREFERENCES}
     if not arguments:
         values = {name: value for name, value in values.items() if value != PREFERENCES[name].default}
@@ -19,59 +22,63 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     elif arguments[0] != "all":
         name = _named(arguments[0])
         values = {name: values[name]}
-    session.out("\n".join(f"{PREFERENCES[name].key} = {value}" for name, value in sorted(values.items())))
+    shown = Settings({PREFERENCES[name].key: value for name, value in sorted(values.items())})
+    session.report(shown, "\n".join(f"{key} = {value}" for key, value in shown.values.items()))
 
 
 def _named(text: str) -> str:
-    name = name_of(text)
+    name = canonical_name(text)
     if not name:
         raise CommandError(f"there is no option '{text}'{did_you_mean(text, list(PREFERENCES))}")
     return name
 
 
-def take(session: ShellSession, name: str, value: str) -> None:
-    """Let an option have a value in this session. Raises CommandError."""
+def apply_preference(session: ShellSession, name: str, value: str) -> None:
+    """Validate a preference and set it for this session. Raise CommandError if the value is invalid."""
     try:
-        session.prefer(name, checked(name, value))
+        session.set_preference(name, checked(name, value))
     except ValueError as error:
         raise CommandError(str(error)) from None
 
 
-def _keep(changes: dict[str, str | None]) -> None:
+def _save(changes: dict[str, str | None]) -> None:
     try:
-        keep(changes)
+        save_preferences(changes)
     except OSError as error:
-        raise CommandError(f"the options cannot be kept in {error.filename}: {error.strerror}") from None
+        raise CommandError(f"cannot save the options to {error.filename}: {error.strerror}") from None
 
 
 def set_option(session: ShellSession, arguments: list[str]) -> None:
-    """Change an option, in the file too."""
+    """Set a preference and save it in crm.conf."""
     name = _named(arguments[0])
-    take(session, name, arguments[1])
-    _keep({name: session.preference(name)})
+    apply_preference(session, name, arguments[1])
+    _save({name: session.preference(name)})
 
 
 def save(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the options of this session."""
-    _keep({name: session.preferences.get(name) for name in PREFERENCES})
+    """Save this session's preferences in crm.conf."""
+    _save({name: session.preferences.get(name) for name in PREFERENCES})
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
-    """Back to the defaults; for good where it is the only command."""
+    """Restore the default shell preferences.
+
+    When run as a one-shot `crm options reset`, also remove the saved preferences from crm.conf.
+    """
     for name, preference in PREFERENCES.items():
         if name in session.preferences:
-            session.prefer(name, preference.default)
+            session.set_preference(name, preference.default)
     session.preferences.clear()
     if session.is_single:
-        _keep(dict.fromkeys(PREFERENCES))
+        _save(dict.fromkeys(PREFERENCES))
 
 
 def _setter(name: str) -> Callable[[ShellSession, list[str]], None]:
     def run(session: ShellSession, arguments: list[str]) -> None:
-        take(session, name, arguments[0])
+        apply_preference(session, name, arguments[0])
         if session.is_single:
-            # It would have no effect at all otherwise.
-            _keep({name: session.preference(name)})
+            # Save the value, because the session ends after this command.
+            _save({name: session.preference(name)})
 
     return run
 
@@ -79,7 +86,7 @@ def _setter(name: str) -> Callable[[ShellSession, list[str]], None]:
 def _command(name: str) -> Command:
     preference = PREFERENCES[name]
     values = "|".join(preference.values)
-    example = f"{name} {preference.values[-1] if values else preference.default or 'PROGRAM'}"
+    example = f"{name} {preference.values[-1] if values else preference.default or _EXAMPLE_VALUES[name]}"
     usage = f"{name} {f'{{{values}}}' if values else 'VALUE'}"
     return Command(
         name, _setter(name), usage, preference.summary, minimum=1, maximum=1, arguments=(values,), example=example
@@ -88,14 +95,14 @@ def _command(name: str) -> Command:
 
 LEVEL = Level(
     name="options",
-    summary="what you prefer about the shell",
+    summary="set your preferences for the shell",
     commands=commands(
-        Command("set", set_option, "set OPTION VALUE", "change an option and keep it", minimum=2, maximum=2,
+        Command("set", set_option, "set OPTION VALUE", "set an option and save it", minimum=2, maximum=2,
                 arguments=("|".join(PREFERENCES),), example="set sort-elements no"),
-        Command("show", show, "show [all|OPTION]", "options that differ from the defaults, all, or one", maximum=1,
+        Command("show", show, "show [all|OPTION]", "show the options", maximum=1,
                 arguments=("|".join(["all", *PREFERENCES]),), example="show all"),
-        Command("save", save, "save", "keep the options of this session", maximum=0, example="save"),
-        Command("reset", reset, "reset", "back to the defaults", maximum=0, example="reset"),
+        Command("save", save, "save", "save the options of this session", maximum=0, example="save"),
+        Command("reset", reset, "reset", "restore the default options", maximum=0, example="reset"),
         *map(_command, PREFERENCES),
     ),
 )  # fmt: skip

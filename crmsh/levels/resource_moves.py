@@ -1,26 +1,26 @@
-"""Where resources run, by people's wish: move, ban, clear."""
+"""`crm resource move`, `ban` and `clear`."""
 
 from __future__ import annotations
 
 import datetime
 from functools import partial
 
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import FORCE_WORDS, tell_edit
-from crmsh.levels.waiting import tell, wait_until_idle
+from crmsh.levels.autocommit import FORCE_WORDS, edit_and_report
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.command_progress import print_progress, wait_until_idle
 from manage.actions import move_and_ban
-from manage.actions.editing import read_copy
+from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import clear, lifetime_end
-from manage.actions.parameters import find_resource
+from manage.actions.resource_parameters import find_resource
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import active_nodes
+from manage.status.queries import active_nodes
 
 KEEP = "--keep"
-"""Behind move: the constraint is to stay."""
+"""The `move` option that keeps the location constraint after the move."""
 
 
-def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
-    """Node, end of the lifetime, force: in any order behind the resource."""
+def _parse_move_arguments(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
+    """Parse the arguments after the resource, in any order, into the node, the expiry time and the force flag."""
     node = end = ""
     force = False
     for word in words:
@@ -34,15 +34,15 @@ def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
 
 
 def _is_lifetime(copy: WorkingCopy, word: str) -> bool:
-    """Whether a word is a duration or a date: it looks like one, and no node is called so."""
+    """Return whether a word looks like a duration or date and is not a node name."""
     looks_so = word.startswith("P") or (word[:1].isdigit() and not word.isdigit())
     return looks_so and copy.find_node(word) is None and word not in copy.all_node_names()
 
 
 def move(session: ShellSession, arguments: list[str]) -> None:
-    """Let a resource run elsewhere: on the node named, or away from where it is.
+    """Move a resource to the named node, or away from its current node, by adding a location constraint.
 
-    On a live cluster the constraint that does it goes again once the resource has settled and would stay.
+    On a live cluster, that constraint is removed after the move, provided that the resource would stay on its new node.
     """
     words = [word for word in arguments[1:] if word != KEEP]
     node = left = ""
@@ -50,7 +50,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
 
     def change(copy: WorkingCopy) -> list[str]:
         nonlocal node, left, stays
-        node, end, force = _move_words(copy, words)
+        node, end, force = _parse_move_arguments(copy, words)
         stays = stays or bool(end)
         moved = move_and_ban.move(copy, arguments[0], node, end, force=force or session.force)
         left = moved.left
@@ -59,27 +59,33 @@ def move(session: ShellSession, arguments: list[str]) -> None:
         return [moved.text]
 
     _wait_for_its_start(session, arguments[0], words)
-    tell_edit(session, change)
+    edit_and_report(session, change)
     if session.backend.live and not stays and not session.dry_run:
         _clear_when_settled(session, arguments[0], node, left)
 
 
 def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> None:
-    """Who has just configured a resource may want it elsewhere than where it is about to be started."""
+    """Wait for a newly configured resource to start.
+
+    A `move` or `ban` without a node argument acts on the resource's current node, which is unknown until then.
+    """
     if not session.backend.live or session.dry_run:
         return
     copy = read_copy(session.backend)
-    if not _move_words(copy, words)[0] and not active_nodes(copy.cib, find_resource(copy, name).get("id", "")):
+    if not _parse_move_arguments(copy, words)[0] and not active_nodes(
+        copy.cib, find_resource(copy, name).get("id", "")
+    ):
         wait_until_idle(session)
 
 
 def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) -> None:
-    """Take back what move made, unless something would run elsewhere without it.
+    """Wait for a resource move to finish, then remove the location constraint that caused it.
 
-    Raises CommandError where the resource is not on the node that it was to move to, or still on the one to leave.
+    Keep the constraint if its removal would move any resource. Raise CommandError if the resource did not reach the
+    target node or did not leave its old node.
     """
-    settled = move_and_ban.settle(
-        session.backend, name, partial(tell, session), node=node, left=left, force=session.force
+    settled = move_and_ban.finish_move(
+        session.backend, name, partial(print_progress, session), node=node, left=left, force=session.force
     )
     where = f"'{settled.resource}' runs {'on ' if settled.nodes else 'nowhere'}{', '.join(settled.nodes)}"
     if not settled.is_there:
@@ -87,31 +93,36 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
         raise CommandError(f"'{settled.resource}' was not moved{aim}: {where}; the constraint was removed")
     if settled.is_preferred:
         session.info(
-            f"{where}; a preference for that takes the place of the ban, since it would not stay there without"
+            f"{where}; the ban was replaced with a preference for the resource's current node, so that "
+            "the resource stays there"
         )
     elif settled.is_held:
-        session.info(f"{where}; the constraint stays, since it would not stay there without")
+        session.info(f"{where}; the constraint was kept, because the resource would move again without it")
     else:
-        session.info(f"{where} and stays there: the constraint was removed ({KEEP} would have kept it)")
+        session.info(
+            f"{where} and stays there: the constraint was removed (to keep the constraint of a move or ban, add {KEEP})"
+        )
 
 
 def ban_resource(session: ShellSession, arguments: list[str]) -> None:
-    """Keep a resource from a node."""
+    """Ban a resource from a node."""
 
     def change(copy: WorkingCopy) -> list[str]:
-        node, end, _ = _move_words(copy, arguments[1:])
-        return [move_and_ban.keep_from(copy, arguments[0], node, end).text]
+        node, end, _ = _parse_move_arguments(copy, arguments[1:])
+        return [move_and_ban.ban_from_node(copy, arguments[0], node, end).text]
 
     _wait_for_its_start(session, arguments[0], arguments[1:])
-    tell_edit(session, change)
+    edit_and_report(session, change)
 
 
 def clear_resource(session: ShellSession, arguments: list[str]) -> None:
-    """Remove what move and ban left."""
+    """Remove the constraints created by `move` and `ban`."""
 
     def change(copy: WorkingCopy) -> list[str]:
         name = find_resource(copy, arguments[0]).get("id", "")
         removed = clear(copy, name, arguments[1] if len(arguments) > 1 else "")
-        return [f"{identifier} was removed" for identifier in removed] or [f"there was nothing to clear for '{name}'"]
+        return [f"{identifier} was removed" for identifier in removed] or [
+            f"there was nothing to clear for '{name}': no matching move or ban constraint exists"
+        ]
 
-    tell_edit(session, change)
+    edit_and_report(session, change)

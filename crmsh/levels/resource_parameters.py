@@ -1,20 +1,15 @@
-"""Single values of resources: parameters, meta attributes, utilization."""
+"""`crm resource param`, `meta` and `utilization`, which set, delete or show one value."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.immediate_changes import tell_edit
+from crmsh.levels.autocommit import edit_and_report
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Value
 from ipc import exit_codes
-from manage.actions.editing import ActionError, read_copy
-from manage.actions.parameters import (
-    Written,
-    delete_parameter,
-    find_resource,
-    get_parameter,
-    set_parameter,
-)
+from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.resource_parameters import Written, delete_parameter, find_resource, get_parameter, set_parameter
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 
@@ -25,9 +20,8 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
         if verb == "show":
             value = get_parameter(find_resource(read_copy(session.backend), resource), tag, name)
             if value is None:
-                session.info(f"'{resource}' has no value of its own for '{name}'")
-            else:
-                session.out(value)
+                session.info(f"'{name}' is not set directly on '{resource}'")
+            session.report(Value(value), value or "")
             return
         if verb not in ("set", "delete") or (verb == "set") != (len(arguments) == 4):
             raise CommandError("expected: RSC set NAME VALUE, RSC delete NAME or RSC show NAME")
@@ -40,19 +34,22 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
                     done.append(f"Deleted '{resource}' option: id={written.pair_id} name={name}")
             else:
                 written = set_parameter(copy, element, tag, name, arguments[3])
-                _refuse_nonsense(session, copy, written)
+                _validate_value(session, copy, written)
                 done.append(set_sentence(written))
             return []
 
         done: list[str] = []
-        tell_edit(session, change)
+        edit_and_report(session, change)
         session.out("\n".join(done))
 
     return run
 
 
-def _refuse_nonsense(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
-    """A value that the cluster would ignore is refused, or told where it is forced. Raises ActionError."""
+def _validate_value(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
+    """Check a newly set resource value.
+
+    If it is invalid, so that the cluster would ignore it, raise ActionError. With -F, print a warning instead.
+    """
     for report in verify(copy.document):
         if report.id == written.pair_id and report.severity == "error" and not session.force:
             raise ActionError(exit_codes.CONFIG, f"'{written.resource}': {report.text}")
@@ -61,7 +58,7 @@ def _refuse_nonsense(session: ShellSession, copy: WorkingCopy, written: Written)
 
 
 def set_sentence(written: Written) -> str:
-    """What crm_resource says after setting a value."""
+    """Return the confirmation that Pacemaker's crm_resource prints after setting a value."""
     inside = f" set={written.set_id}" if written.made else ""
     return f"Set '{written.resource}' option: id={written.pair_id}{inside} name={written.name} value={written.value}"
 

@@ -1,42 +1,72 @@
-"""`resource secret`: parameters whose values are kept in files of the nodes, out of the CIB."""
+"""`crm resource secret`: store parameter values in a file on each node instead of in the CIB."""
 
 from __future__ import annotations
 
 import os
 import sys
 from collections.abc import Callable
+from typing import Literal
 
-from crmsh.caller.opening import refuse_beside_the_node
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.remote import ask_secret
+from msgspec import Struct
+
+from crmsh.invocation.cib_selection import reject_on_trial_copy
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.remote_administration import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
-from ipc.directories import NodeDirectories
-from ipc.secret_files import MARK
-from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.other_nodes import known_nodes
-from manage.actions.parameters import delete_parameter, find_resource, get_parameter, set_parameter
+from ipc.access.secret_files import MARK
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
+from manage.actions.run_on_nodes import known_nodes
 from manage.actions.secrets import Secret
 from manage.configuration.working_copy import WorkingCopy
 
 _TAG = "instance_attributes"
 
 
+class SecretResult(Struct, frozen=True):
+    """The result of `crm resource secret` with the subcommand `set` or `store`."""
+
+    result: Literal["changed", "unchanged"]
+
+
+class SecretValue(Struct, frozen=True):
+    """The value of a secret on this node."""
+
+    value: str
+
+
+class SecretComparison(Struct, frozen=True):
+    """The result of comparing this node's value of a secret resource parameter with the other nodes' values."""
+
+    identical: dict[str, bool]
+    """For each other node, whether it is known to have the same value."""
+
+
 def secret(session: ShellSession, arguments: list[str]) -> None:
-    """Move a parameter's value out of the CIB or back, set it, show it, compare the nodes' files."""
+    """Run a `secret` subcommand: set, store, stash, unstash, delete, show or check."""
     resource, verb, name = arguments[:3]
     run = _VERBS.get(verb)
     if run is None or (len(arguments) == 4 and verb != "set"):
         raise CommandError(f"usage: {SECRET_USAGE}")
-    try:
-        if find_resource(read_copy(session.backend), resource).tag not in ("primitive", "template"):
-            raise CommandError(f"'{resource}' is no primitive: only those have parameters for an agent")
-    except ActionError as error:
-        raise CommandError(error.text, rc=error.rc) from None
+    if verb != "store":
+        _require_primitive(session, resource)
     run(session, Secret(resource, name), arguments[3:])
 
 
+def _require_primitive(session: ShellSession, resource: str) -> None:
+    try:
+        if find_resource(read_copy(session.backend), resource).tag not in ("primitive", "template"):
+            raise CommandError(f"'{resource}' is not a primitive, so it has no agent parameters")
+    except ActionError as error:
+        raise CommandError(error.text, rc=error.rc) from None
+
+
 def _nodes(session: ShellSession) -> list[str]:
-    """Where the value has to be: a file's nodes are those of another cluster."""
+    """Return the nodes that must store the secret.
+
+    With a CIB file, return only this node, because the file may describe another cluster.
+    """
     return known_nodes(session.backend) if session.backend.live else [os.uname().nodename]
 
 
@@ -45,7 +75,7 @@ def _in_cib(session: ShellSession, of: Secret) -> str | None:
 
 
 def _write(session: ShellSession, of: Secret, value: str | None) -> None:
-    """Let the CIB have a value; None: the parameter goes."""
+    """Set the parameter in the CIB, or delete it if `value` is None."""
 
     def change(copy: WorkingCopy) -> None:
         element = find_resource(copy, of.resource)
@@ -57,38 +87,62 @@ def _write(session: ShellSession, of: Secret, value: str | None) -> None:
     edit(session.backend, change, session.force)
 
 
-def _reaches_files(session: ShellSession, instead: str) -> bool:
-    """The files are the running cluster's, whatever CIB is worked on. Raises Failure; a dry run says `instead`."""
+def _may_change_files(session: ShellSession, instead: str) -> bool:
+    """Return whether the files that store resource secrets may be changed.
+
+    In a dry run, print the message `instead` and return False. Raise Failure if the session uses a shadow CIB or
+    another copy, because changing the files would affect the live cluster.
+    """
     if session.dry_run:
         session.info(instead)
         return False
-    refuse_beside_the_node(session.backend, "'resource secret'")
+    reject_on_trial_copy(session.backend, "'resource secret'")
     return True
 
 
-def _spread(session: ShellSession, of: Secret, value: str) -> None:
-    """Put the value on all nodes before the CIB says that it is there. One that lacks it makes the command fail."""
-    if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
+def _distribute(session: ShellSession, of: Secret, value: str) -> None:
+    """Write a secret parameter's value to its file on every node.
+
+    Call this before the CIB refers to the secret. Report an error for each node where the write fails.
+    """
+    if not _may_change_files(session, f"dry run: the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
-        session.error(f"{failure}: it can't start there before 'secret {of.resource} set {of.name}' reaches that node")
+        session.error(
+            f"{failure}: the resource cannot start on that node until you repeat 'crm resource secret "
+            f"{of.resource} set {of.name}'"
+        )
 
 
-def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
-    known = _in_cib(session, of) == MARK
+def _store(session: ShellSession, of: Secret, words: list[str]) -> None:
+    """Write the secret files unless all nodes already have the value. The resource need not exist yet."""
+    if not session.dry_run:
+        reject_on_trial_copy(session.backend, "'resource secret'")
     value = words[0] if words else ask_secret(f"{of.name} of {of.resource}")
     if not value and not words:
         raise CommandError(f"no value was given for '{of.name}': nothing was changed")
     if words and session.is_single and sys.stdin.isatty():
         session.warning(
-            f"every user could see the value in the process list, and your shell's history has it: "
-            f"'crm resource secret {of.resource} set {of.name}' asks for it"
+            "the value was visible in the process list and is in your shell history: to be prompted "
+            f"instead, run 'crm resource secret {of.resource} set {of.name}'"
         )
-    _spread(session, of, value)
-    if known:
-        session.info(f"the cluster does not see that it is another value: 'resource restart {of.resource}' applies it")
-    else:
+    if of.has_value(value) and not any(of.compare(_nodes(session)).values()):
+        session.report(SecretResult("unchanged"))
+        return
+    is_replaced = os.path.exists(of.path)
+    _distribute(session, of, value)
+    session.report(SecretResult("changed"))
+    if is_replaced:
+        session.info(
+            f"the cluster does not detect a changed secret: run 'crm resource restart {of.resource}' to apply it"
+        )
+
+
+def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
+    _store(session, of, words)
+    if _in_cib(session, of) != MARK:
         _write(session, of, MARK)
+        session.report(SecretResult("changed"))
 
 
 def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
@@ -96,46 +150,54 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if value is None:
         raise CommandError(f"'{of.resource}' has no parameter '{of.name}'")
     if value == MARK:
-        raise CommandError(f"the value of '{of.name}' is kept in files already")
-    _spread(session, of, value)
+        raise CommandError(f"'{of.name}' is already stored as a secret")
+    _distribute(session, of, value)
     _write(session, of, MARK)
     if session.backend.live:
         run, name = NodeDirectories.from_environment().run, of.resource
         session.info(
-            f"each node takes the old value out of the earlier configurations that it keeps; {run}/lrmd has it until "
-            f"'resource restart {name}' and 'resource refresh {name}'. Saved files, backups and nodes of 0.1.0 may "
-            f"have it still: where others can have seen it, change the password ('help secrets')"
+            "each node now removes the plain-text value from its archived configurations. To remove it "
+            f"from {run}/lrmd too, run 'crm resource restart {name}' and 'crm resource refresh {name}'. "
+            "Change the password if others could read saved files, backups or nodes running version "
+            "0.1.0, because these may still contain it (see 'crm help secrets')"
         )
 
 
 def _unstash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
-        raise CommandError(f"the value of '{of.name}' is not kept in files")
-    _end_files(session, of, of.read())
+        raise CommandError(f"'{of.name}' is not stored as a secret")
+    _remove_files(session, of, of.read())
 
 
 def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
-        raise CommandError(f"the value of '{of.name}' is not kept in files: 'resource param' deletes it")
-    _end_files(session, of, None)
+        raise CommandError(
+            f"'{of.name}' is not stored as a secret: run 'crm resource param {of.resource} delete {of.name}' "
+            "to delete it"
+        )
+    _remove_files(session, of, None)
 
 
-def _end_files(session: ShellSession, of: Secret, value: str | None) -> None:
-    """Let the CIB have a value, or none, in the place of the files. Raises Failure where one of them stays."""
-    removes = _reaches_files(session, f"the file of '{of.name}' would be removed on each node")
+def _remove_files(session: ShellSession, of: Secret, value: str | None) -> None:
+    """Stop storing a parameter as a secret.
+
+    Set it to `value` in the CIB (None deletes it), then remove its secret file from every node. Raise CommandError if a
+    file cannot be removed.
+    """
+    removes = _may_change_files(session, f"dry run: the secret file for '{of.name}' would be removed from each node")
     if removes:
         _refuse_unpermitted(of)
     _write(session, of, value)
     failures = of.remove(_nodes(session)) if removes else []
     for failure in failures:
-        session.warning(f"{failure}: the file is still there")
+        session.warning(f"{failure}: the secret file was not removed")
     if failures:
-        way = f"'cibsecret -C delete {of.resource} {of.name}' removes it once that is put right"
+        way = f"fix the problem, then run 'cibsecret -C delete {of.resource} {of.name}'"
         raise CommandError(f"the configuration is changed, but the value is still on some nodes: {way}")
 
 
 def _refuse_unpermitted(of: Secret) -> None:
-    """Before the configuration is changed: who can't remove the file here can't elsewhere."""
+    """Raise CommandError if the user cannot remove the local secret file. Call this before changing the CIB."""
     try:
         os.stat(of.path)
     except FileNotFoundError:
@@ -143,23 +205,28 @@ def _refuse_unpermitted(of: Secret) -> None:
     except PermissionError:
         pass
     if not os.access(os.path.dirname(of.path), os.W_OK | os.X_OK):
-        raise CommandError(f"{of.path} is for root to remove: nothing was changed")
+        raise CommandError(f"only root can remove {of.path}: nothing was changed")
 
 
 def _show(session: ShellSession, of: Secret, _: list[str]) -> None:
-    session.out(of.read())
+    value = of.read()
+    session.report(SecretValue(value), value)
 
 
 def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
     found = of.compare(_nodes(session))
+    session.report(SecretComparison({node: not wrong for node, wrong in found.items()}))
     for node, wrong in found.items():
-        session.out(f"{node}: {wrong or 'the same'}")
+        session.out(f"{node}: {wrong or 'identical'}")
     if any(found.values()):
-        raise CommandError(f"'secret {of.resource} set {of.name}' gives all nodes the same value")
+        raise CommandError(
+            f"the secret is not the same on all nodes: run 'crm resource secret {of.resource} set {of.name}'"
+        )
 
 
 _VERBS: dict[str, Callable[[ShellSession, Secret, list[str]], None]] = {
     "set": _set,
+    "store": _store,
     "stash": _stash,
     "unstash": _unstash,
     "delete": _delete,

@@ -1,11 +1,11 @@
-"""The root level."""
+"""The top level of the shell: its commands and its table of sublevels."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import Command, Level, commands
-from ipc.on_demand import on_demand
+from crmsh.levels.command_framework import Command, Level, commands
+from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     from crmsh.levels import console, root_commands
@@ -34,31 +34,28 @@ STATUS_OPTIONS = {
     "full": "-ncrft",
     "services": "--include=services",
 }
-"""Words of `status`, and the crm_mon options that they stand for."""
+"""Maps the arguments of `status` to crm_mon options."""
 
 
 LEVEL = Level(
     name="",
-    summary="the top of the shell",
+    summary="the top-level commands",
     commands=commands(
-        Command(
-            "status", root_commands.status,
-            "status [bynode|inactive|ops|timing|failcounts|full|services|xml|html|json …]",
-            "what the cluster is doing", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
-            example="status full",
-        ),
-        Command("verify", root_commands.verify, "verify", "check the configuration that is in force",
+        Command("status", root_commands.status,
+                "status [bynode|inactive|ops|timing|failcounts|full|services|xml|html|json …]",
+                "show the cluster status", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
+                example="status full"),
+        Command("verify", root_commands.verify, "verify", "check the committed configuration for errors",
                 arguments=("scores",)),
         Command("report", root_commands.report, "report [OPTIONS] [DEST]",
-                "logs, configuration and decisions, packed for others",
+                "collect logs and configuration in an archive for support",
                 example="report -f 'Mar 1 10:00' -t 11:30 /tmp/outage", more=report_arguments.usage),
         Command("explain", root_commands.explain, "explain RSC [NODE]",
-                "why a resource is where it is, or why not on a node",
-                minimum=1, maximum=2, arguments=("resource", "node"), example="explain vip n2"),
+                "explain why a resource runs where it does, or does not run", minimum=1, maximum=2,
+                arguments=("resource", "node"), example="explain vip n2"),
         Command("console", console.console,
                 "console enable [PORT] [--all]|disable|open|status|token|certificate|FILE|REPORT|shadow:NAME",
-                "pages in a browser: what is wrong, why, and what helps", minimum=1,
-                arguments=("document",), example="console enable", more=console.about),
+                "manage the web console", minimum=1, arguments=("document",), example="console enable"),
     ),
     below={
         "alert": "crmsh.levels.alert",
@@ -74,6 +71,7 @@ LEVEL = Level(
         "ra": "crmsh.levels.ra",
         "maintenance": "crmsh.levels.maintenance",
         "options": "crmsh.levels.options",
+        "query": "crmsh.levels.query",
         "sbd": "crmsh.levels.sbd",
         "script": "crmsh.levels.wizards",
         "site": "crmsh.levels.site",

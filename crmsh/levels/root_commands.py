@@ -4,28 +4,28 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
-from ipc.on_demand import on_demand
-from manage.ground.errors import did_you_mean
+from ipc.lazy_import import on_demand
+from manage.common.crm_syntax_errors import did_you_mean
 
 if TYPE_CHECKING:
     from crmsh.levels import configure_commit
     from crmsh.shell import report_command
-    from manage.actions import editing, move_constraints
-    from manage.configuration import plan
+    from manage.actions import edit_configuration, move_constraints
+    from manage.configuration import predicted_actions
 else:
-    editing = on_demand("manage.actions.editing")
+    edit_configuration = on_demand("manage.actions.edit_configuration")
     move_constraints = on_demand("manage.actions.move_constraints")
-    plan = on_demand("manage.configuration.plan")
+    predicted_actions = on_demand("manage.configuration.predicted_actions")
     configure_commit = on_demand("crmsh.levels.configure_commit")
     report_command = on_demand("crmsh.shell.report_command")
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """What the cluster is doing, as crm_mon shows it once."""
-    # What should run and does not is what somebody who asks for no more must see.
+    """Print the cluster status, like `crm_mon -1`."""
+    # By default include inactive resources, so that a resource that is down is never hidden.
     options = ["-1"] if arguments else ["-1", "-r"]
     for word in arguments:
         if word.startswith("-"):
@@ -33,8 +33,11 @@ def status(session: ShellSession, arguments: list[str]) -> None:
             continue
         name = next((known for known in STATUS_OPTIONS if known.startswith(word)), None)
         if name is None:
-            raise CommandError(f"status: unknown word '{word}'{did_you_mean(word, list(STATUS_OPTIONS))}")
+            raise CommandError(f"status: unknown argument '{word}'{did_you_mean(word, list(STATUS_OPTIONS))}")
         options.append(STATUS_OPTIONS[name])
+    if session.json:
+        session.report(crm_mon.status_document(options, session.backend))
+        return
     if session.backend.live:
         options.append("--include=unserved")
     session.out_stream.flush()
@@ -42,28 +45,29 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     if code:
         raise CommandError("the status could not be shown", rc=code)
     if not any("output-as" in option or option in ("-s", "-X") for option in options):
-        tell_leftovers(session)
+        report_leftover_constraints(session)
 
 
-def tell_leftovers(session: ShellSession) -> None:
-    """Say which constraints of earlier moves and bans still keep resources from running where they could."""
+def report_leftover_constraints(session: ShellSession) -> None:
+    """Report the constraints from earlier moves and bans that still restrict placement."""
     if b'"cli-' not in session.backend.read():
         return
-    for left in move_constraints.leftovers(editing.read_copy(session.backend)):
+    for left in move_constraints.leftovers(edit_configuration.read_copy(session.backend)):
         session.info(left.remedy.after(left.text))
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
-    """Check the configuration that is in force."""
-    if configure_commit.report_problems(session, copy=editing.read_copy(session.backend)):
+    """Check the committed configuration."""
+    if configure_commit.report_problems(session, copy=edit_configuration.read_copy(session.backend)):
         raise CommandError("the configuration has errors")
 
 
 def report(session: ShellSession, arguments: list[str]) -> None:
-    """Collect what tells others what happened."""
+    """Collect logs, configuration and scheduler inputs in a report."""
     report_command.report(session, arguments)
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
-    """Why a resource is where it is, or why not on a node."""
-    session.out("\n".join(plan.explanation_of(session.backend.parsed(), *arguments)))
+    """Explain a resource's placement, or why it does not run on a given node."""
+    found = predicted_actions.placement_of(session.backend.parsed(), *arguments)
+    session.report(found, "\n".join(found.lines))

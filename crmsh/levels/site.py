@@ -1,27 +1,28 @@
-"""The site level: tickets of clusters at several sites."""
+"""The `site` level, which manages tickets in multi-site (geo) clusters."""
 
 from __future__ import annotations
 
 import time
 
 from cib.tree.xml import Element
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.levels.immediate_changes import FORCE_WORDS
-from manage.actions.tickets import change_ticket, forget_ticket
-from manage.ground.errors import did_you_mean
+from crmsh.levels.autocommit import FORCE_WORDS
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from manage.actions.tickets import change_ticket, delete_ticket_state
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.status.model import TicketView
 from manage.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")
 _QUESTIONS = {
-    "grant": "Is '{}' granted to no other site, so that it can be granted here?",
-    "revoke": "Resources that need '{}' are given up as their loss-policy says. Revoke it?",
-    "delete": "All that this site knows of '{}' is lost. Delete it?",
+    "grant": "Granting '{}' to two sites runs its resources twice. Have you verified that no other site holds it?",
+    "revoke": "Revoking '{}' applies the loss-policy to the resources that depend on it. Continue?",
+    "delete": "This deletes all state of ticket '{}' at this site. Continue?",
 }
-"""What a person must answer with yes where nobody says --force."""
+"""The confirmation prompt of each action. --force skips it."""
 
 
 def ticket(session: ShellSession, arguments: list[str]) -> None:
-    """Grant, revoke, change, show or forget a ticket."""
+    """Grant, revoke, suspend, activate, show or delete a ticket."""
     words = [word for word in arguments if word not in FORCE_WORDS]
     if len(words) != 2:
         raise CommandError(f"ticket: expected an action and a ticket, found '{' '.join(words)}'")
@@ -29,14 +30,15 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
     if verb not in _VERBS:
         raise CommandError(f"ticket: unknown action '{verb}': expected {', '.join(_VERBS)}{did_you_mean(verb, _VERBS)}")
     root = session.read_cib()
-    if verb == "show":
-        session.out(f"ticket {name} is {'granted' if _known(root, name).granted else 'revoked'}")
-        return
-    if verb == "time":
-        granted = _known(root, name).last_granted
-        if granted is None:
+    if verb in ("show", "time"):
+        found = _known(root, name)
+        if verb == "show":
+            text = f"ticket {name} is {'granted' if found.granted else 'revoked'}"
+        elif found.last_granted is None:
             raise CommandError(f"ticket '{name}' was never granted to this site")
-        session.out(f"ticket {name} last time granted on {time.ctime(granted)}")
+        else:
+            text = f"ticket {name} last time granted on {time.ctime(found.last_granted)}"
+        session.report(TicketView(name, found.granted, found.standby, found.last_granted), text)
         return
     force = (
         session.force
@@ -44,21 +46,21 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
         or (verb in _QUESTIONS and session.confirm(_QUESTIONS[verb].format(name)))
     )
     if verb == "delete":
-        forget_ticket(session.backend, root, name, force=force)
+        delete_ticket_state(session.backend, root, name, force=force)
     else:
         attribute, value = SWITCHES[verb]
         change_ticket(session.backend, root, name, {attribute: value}, [], force=force)
         if verb == "grant" and name in (known := tickets(root)) and known[name].standby:
             session.warning(
-                f"'{name}' is granted, but in standby: what depends on it stays down until "
-                f"'crm site ticket activate {name}'"
+                f"'{name}' is granted but in standby: its resources stay stopped until you run 'crm site "
+                f"ticket activate {name}'"
             )
 
 
 def _known(root: Element, name: str) -> TicketAttributes:
     found = tickets(root)
     if name not in found:
-        raise CommandError(f"this site knows no ticket '{name}'{did_you_mean(name, list(found))}")
+        raise CommandError(f"this site has no ticket '{name}'{did_you_mean(name, list(found))}")
     return found[name]
 
 
@@ -70,10 +72,10 @@ def _complete(session: ShellSession, before: list[str], text: str) -> list[Compl
 
 LEVEL = Level(
     name="site",
-    summary="tickets of clusters at several sites",
+    summary="manage the tickets of a multi-site cluster",
     commands=commands(
         Command("ticket", ticket, f"ticket {{{'|'.join(_VERBS)}}} TICKET [--force]",
-                "grant, revoke, show or forget a ticket", minimum=2, maximum=3, changes=True,
-                complete=_complete, example="ticket standby db-owner"),
+                "grant, revoke, show or delete a ticket", minimum=2, maximum=3, changes=True, complete=_complete,
+                example="ticket standby db-owner"),
     ),
 )  # fmt: skip

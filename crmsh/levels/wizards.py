@@ -1,4 +1,4 @@
-"""The script level: wizards that ask for parameters and make a checked configuration."""
+"""The `script` level: wizards that generate a verified configuration from a few parameters."""
 
 from __future__ import annotations
 
@@ -7,43 +7,59 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from msgspec import Struct, to_builtins
+
 from cib.tree.xml import to_line
+from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.configure_commit import report_problems, write_copy
-from crmsh.levels.confirmations import has_person
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.shell.candidates import REQUIRED, source
+from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.generated_configuration import generated_configuration
+from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
+from manage.common.option_parser import named_values
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
-from manage.ground.options import named_values
-from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
-from manage.wizards.describing import as_entry, as_value, list_text, page_text
-from manage.wizards.filling import WizardError, fill, is_wanted, problem_of
-from manage.wizards.finding import with_found
-from manage.wizards.placing import place
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
+from manage.wizards.autodetect import with_detected_values
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
+from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
 
 _LONGEST_DIALOG = 5
-"""Answers to one question that are looked at before the wizard gives up."""
+"""The maximum number of attempts to answer one prompt."""
+
+
+class WizardReplies(Struct, frozen=True):
+    """The values that `crm script json` otherwise prints one per line, in crmsh's format."""
+
+    replies: list[dict[str, Any]]
 
 
 def list_wizards(session: ShellSession, arguments: list[str]) -> None:
-    """All wizards, or only their names."""
+    """List the wizards, with or without their summaries."""
     if arguments not in ([], ["all"], ["names"]):
-        raise CommandError(f"list: expected nothing, 'all' or 'names', not '{arguments[0]}'")
-    session.out("\n".join(names()) if arguments == ["names"] else list_text())
+        raise CommandError(f"list: expected no argument, 'all' or 'names', not '{arguments[0]}'")
+    if session.json:
+        session.report(wizard_list())
+    else:
+        session.out("\n".join(names()) if arguments == ["names"] else list_text())
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """What a wizard is for, what it asks for, and how nodes are prepared."""
+    """Print a wizard's purpose, parameters and node preparation steps."""
     name, *words = arguments
-    if len(words) == 1 and "=" not in words[0]:  # crmsh's `all`: nothing is left out anyway
+    if len(words) == 1 and "=" not in words[0]:  # accept crmsh's `all`; everything is always shown
         words = []
-    with refused(name):
-        session.out(page_text(find_wizard(name), named_values(words)))
+    with wizard_errors(name):
+        wizard, given = find_wizard(name), named_values(words)
+        if session.json:
+            session.report(wizard_details(wizard, given))
+        else:
+            session.out(page_text(wizard, given))
 
 
 def find_wizard(name: str) -> Wizard:
-    """The wizard of that name. Raises CommandError."""
+    """Return the named wizard. Raise CommandError if it does not exist."""
     try:
         return load(name)
     except UnknownWizard as error:
@@ -51,35 +67,40 @@ def find_wizard(name: str) -> Wizard:
 
 
 def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str:
-    """Put what the wizard makes into a new working copy; returns its text. Raises CommandError, LanguageError."""
+    """Add the wizard's objects to a fresh working copy and return their text. Raise CommandError or LanguageError."""
     session.drop_copy()
-    with refused(wizard.name):
-        filled = fill(wizard, with_found(wizard.name, given), session.copy.node_names())
-        place(session.copy, filled)
-    for doubt in filled.doubts():
+    with wizard_errors(wizard.name):
+        filled = fill(wizard, with_detected_values(wizard.name, given), session.copy.node_names())
+        apply_wizard(session.copy, filled)
+    for doubt in filled.warnings():
         session.warning(doubt)
     return text_of(session.copy, changed_objects(session.copy), session.style)
 
 
 @contextmanager
-def refused(name: str) -> Iterator[None]:
-    """Tell what is wrong with the parameters of a wizard, or of what is kept under a name, as a failed command."""
+def wizard_errors(name: str) -> Iterator[None]:
+    """Convert a WizardError about invalid parameters into a CommandError."""
     try:
         yield
     except WizardError as error:
         if len(error.problems) == 1:
             raise CommandError(f"{name}: {error.problems[0]}") from None
         lines = tuple(f"  {problem}" for problem in error.problems)
-        raise CommandError(f"{name}: {len(lines)} parameters are wrong", lines) from None
+        raise CommandError(f"{name}: {len(lines)} parameters are invalid", lines) from None
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
-    """Show what would be configured, what is wrong with it, and what the cluster would do."""
+    """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
     wizard = find_wizard(arguments[0])
     try:
-        session.out(prepare(session, wizard, named_values(arguments[1:])))
+        text = prepare(session, wizard, named_values(arguments[1:]))
+        if not session.json:
+            session.out(text)
         errors = report_problems(session, since_base=True)
-        session.out(_effects(session))
+        if session.json:
+            session.report(generated_configuration(session))
+        else:
+            session.out(_effects(session))
         if errors:
             raise CommandError("this configuration has errors")
     finally:
@@ -87,12 +108,15 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _effects(session: ShellSession) -> str:
-    """What the cluster would do, as comments: the whole answer is text that can be loaded."""
+    """Return the actions that the cluster would take after a commit.
+
+    They are formatted as comments, so that the wizard's output remains valid crm configuration.
+    """
     return "\n".join(f"# {line}" for line in effects(to_line(session.copy.base).encode(), session.copy.text.encode()))
 
 
 def run(session: ShellSession, arguments: list[str]) -> None:
-    """Configure what the wizard makes, as one change."""
+    """Run a wizard and commit its configuration atomically."""
     force = session.force or "force" in arguments
     name, *words = [word for word in arguments if word != "force"] or [""]
     wizard = find_wizard(name)
@@ -100,12 +124,12 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     try:
         text = prepare(session, wizard, given)
         if report_problems(session, since_base=True) and not force:
-            raise CommandError("nothing was configured: put the errors right, or use force")
+            raise CommandError("nothing was configured: fix the errors, or use force to commit despite them")
         if session.interactive and not session.dry_run:
             session.out(f"{text}{_effects(session)}")
             if wizard.preparations:
-                session.info(f"the nodes have to be prepared: 'crm script show {wizard.name}' says how")
-            if not session.confirm("Configure this?"):
+                session.info(f"the nodes must be prepared first: run 'crm script show {wizard.name}' for the steps")
+            if not session.confirm("Commit this configuration?"):
                 session.info("nothing was configured")
                 return
         made = _made(session)
@@ -121,14 +145,14 @@ def _made(session: ShellSession) -> str:
 
 
 def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
-    """Ask a person, where there is one, for each parameter that must be given and was not, and for usual parts."""
-    missing = [s for s in slots(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
-    if not missing or not has_person(session):
+    """On a terminal, prompt for missing required parameters and for recommended optional components."""
+    missing = [s for s in all_parameters(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
+    if not missing or not can_prompt(session):
         return given
-    session.info(f"{wizard.summary}. An empty answer ends the wizard.")
+    session.info(f"{wizard.summary}. An empty answer cancels the wizard.")
     answers = {**given, **{slot.name: _answer(session, slot) for slot in missing}}
     for part in wizard.includes:
-        asked = [s for s in slots(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
+        asked = [s for s in all_parameters(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
         if part.if_missing and asked and (first := _answer(session, asked[0], may_be_empty=True)):
             answers |= {asked[0].name: first, **{slot.name: _answer(session, slot) for slot in asked[1:]}}
     return answers
@@ -136,7 +160,7 @@ def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str
 
 def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool = False) -> str:
     assert session.ask is not None
-    example = f", as {slot.parameter.example}" if slot.parameter.example else ""
+    example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
     for _ in range(_LONGEST_DIALOG):
         text = session.ask(f"{slot.parameter.summary}{example}{' (empty: none)' if may_be_empty else ''}: ").strip()
         if not text and may_be_empty:
@@ -153,12 +177,13 @@ def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool =
 
 
 def answer_json(session: ShellSession, arguments: list[str]) -> None:
-    """For programs: a command and its answer as JSON, one value a line."""
+    """Run a wizard command given as JSON, and print one JSON value per line."""
     try:
-        for value in _values(session, _request(arguments[0])):
-            session.out(json.dumps(value, sort_keys=True))
+        replies = _values(session, _request(arguments[0]))
+        session.report(WizardReplies(replies), "\n".join(json.dumps(value, sort_keys=True) for value in replies))
     except CommandError as error:
-        session.out(json.dumps({"error": "\n".join([error.text, *error.details])}))
+        reply = {"error": "\n".join([error.text, *error.details])}
+        session.report(WizardReplies([reply]), json.dumps(reply))
         raise
 
 
@@ -167,7 +192,7 @@ def _request(text: str) -> list[Any]:
     try:
         request = json.loads(text)
     except ValueError as error:
-        raise CommandError(f"this is no JSON: {error}; {expected}") from None
+        raise CommandError(f"invalid JSON: {error}; {expected}") from None
     match request:
         case ["list"] | ["show", str()]:
             return [*request]
@@ -180,10 +205,10 @@ def _request(text: str) -> list[Any]:
 
 def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     if request[0] == "list":
-        return [as_entry(load(name)) for name in names()]
+        return [to_builtins(each) for each in wizard_list().wizards]
     wizard = find_wizard(request[1])
     if request[0] == "show":
-        return [as_value(wizard)]
+        return [to_builtins(wizard_details(wizard, {}))]
     given = {name: _text(value) for name, value in request[2].items()}
     step = {"shortdesc": "Configure cluster resources"}
     try:
@@ -203,12 +228,12 @@ def _text(value: str | int) -> str:
 
 
 def complete_parameters(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """A wizard's name, then its parameters that were not given yet, then the values of one."""
+    """Complete a wizard name, a parameter that has not been given yet, or a parameter's value."""
     if not before:
         return source(session, "wizard")
     if before[0] not in names():
         return []
-    found = slots(load(before[0]))
+    found = all_parameters(load(before[0]))
     name, equals, _ = text.partition("=")
     if equals:
         return [Completion(f"{name}={value}") for slot in found if slot.name == name for value in _known(session, slot)]
@@ -231,20 +256,19 @@ def _known(session: ShellSession, slot: NamedParameter) -> list[str]:
 
 LEVEL = Level(
     name="script",
-    summary="wizards: parameters in, a checked configuration out",
+    summary="configure common services with wizards",
     commands=commands(
-        Command("list", list_wizards, "list [all|names]", "the wizards", maximum=1, arguments=("all|names",),
+        Command("list", list_wizards, "list [all|names]", "list the wizards", maximum=1, arguments=("all|names",),
                 example="list"),
-        Command("show", show, "show NAME [PARAMETER=VALUE…]",
-                "what a wizard is for, what it asks for, and how nodes are prepared", minimum=1,
-                complete=complete_parameters, example="show virtual-ip"),
-        Command("verify", verify, "verify NAME [PARAMETER=VALUE…]",
-                "what would be configured, what is wrong with it, what the cluster would do", minimum=1,
-                complete=complete_parameters, example="verify virtual-ip id=vip ip=192.0.2.10"),
-        Command("run", run, "run NAME [PARAMETER=VALUE…] [force]",
-                "configure it as one change; on a terminal it asks for what is missing", minimum=1, changes=True,
-                complete=complete_parameters, example="run apache id=web virtual-ip:ip=192.0.2.10"),
-        Command("json", answer_json, "json '[COMMAND, NAME, {PARAMETERS}]'", "the same for programs", minimum=1,
-                maximum=1, example="json '[\"show\", \"apache\"]'"),
+        Command("show", show, "show NAME [PARAMETER=VALUE…]", "describe a wizard, its parameters and its prerequisites",
+                minimum=1, complete=complete_parameters, example="show virtual-ip"),
+        Command("verify", verify, "verify NAME [PARAMETER=VALUE…]", "preview a wizard's configuration and its effects",
+                minimum=1, complete=complete_parameters, example="verify virtual-ip id=vip ip=192.0.2.10"),
+        Command("run", run, "run NAME [PARAMETER=VALUE…] [force]", "run a wizard and commit its configuration",
+                minimum=1, changes=True, complete=complete_parameters,
+                example="run apache id=web virtual-ip:ip=192.0.2.10"),
+        Command("json", answer_json, "json '[COMMAND, NAME, {PARAMETERS}]'",
+                "run a wizard command with JSON input and output", minimum=1, maximum=1,
+                example="json '[\"show\", \"apache\"]'"),
     ),
 )  # fmt: skip

@@ -1,61 +1,64 @@
-"""`cibsecret`: `crm resource secret` with the words and exit codes of Pacemaker's tool."""
+"""`cibsecret`: `crm resource secret` with the syntax and exit codes of Pacemaker's tool."""
 
 from __future__ import annotations
 
 import os
 import sys
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend, refuse_beside_the_node
+from crmsh.invocation.cib_selection import open_backend, reject_on_trial_copy
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
-from ipc.secret_files import MARK
-from manage.actions.editing import edit, read_copy
-from manage.actions.other_nodes import known_nodes
-from manage.actions.parameters import delete_parameter, find_resource, get_parameter
-from manage.actions.secrets import Secret, kept_secrets
-from manage.backend import Backend
-from manage.ground.failure import Failure
-from manage.ground.options import Option, UsageError
+from ipc.access.secret_files import MARK
+from manage.actions.edit_configuration import edit, read_copy
+from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
+from manage.actions.run_on_nodes import known_nodes
+from manage.actions.secrets import Secret, stored_secrets
+from manage.cib_backend import Backend
+from manage.common.option_parser import Option, UsageError
+from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "cibsecret",
-    "keep values of parameters in files of the nodes, out of the CIB",
-    (Option("no-cib", ("-C",), "set, get, check and delete: change the files alone, not the CIB"),),
+    "store sensitive parameter values outside the CIB",
+    (Option("no-cib", ("-C",), "with set, get, check and delete: use only the secret files, not the CIB"),),
     usage="[-C] COMMAND [RSC PARAM [VALUE]]",
     formats=("text",),
     words=True,
     notes="""
 Commands:
-  set RSC PARAM [VALUE]    put a value on all nodes; it asks for one that is not given, which nobody else can see then
-  get RSC PARAM            print the value that this node has
-  check RSC PARAM          compare all nodes; exit code 104: they differ
-  stash RSC PARAM          move the value that the CIB has into the files
-  unstash RSC PARAM        move it back
-  delete RSC PARAM         remove the parameter and its files
-  sync                     give all nodes the values that this one has
+  set RSC PARAM [VALUE]    store a secret on all nodes; omit VALUE to be prompted, which is safer
+  get RSC PARAM            print the value stored on this node
+  check RSC PARAM          compare the value on all nodes; exit with status 104 if it differs
+  stash RSC PARAM          move the value from the CIB to the secret files
+  unstash RSC PARAM        move the value back to the CIB
+  delete RSC PARAM         delete the parameter and its secret files
+  sync                     copy this node's secrets to all nodes
 """,
 )
 _TAG = "instance_attributes"
 _WORDS = {"set": (3, 4), "get": (3,), "check": (3,), "stash": (3,), "unstash": (3,), "delete": (3,), "sync": (1,)}
-"""How many words a command line may have."""
+"""The allowed numbers of arguments for each command, including the command itself."""
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     words, no_cib = call.given.words, call.given.has("no-cib")
     if not words or len(words) not in _WORDS.get(words[0], ()):
-        raise UsageError("expected set, get, check, stash, unstash or delete with RSC and PARAM, or sync: see --help")
+        raise UsageError(
+            "expected 'sync' or 'COMMAND RSC PARAM', where COMMAND is set, get, check, stash, unstash or "
+            "delete: see --help"
+        )
     backend = open_backend()
     nodes = known_nodes(backend) if backend.live else [os.uname().nodename]
     if words[0] == "sync" or (no_cib and words[0] in ("set", "delete")):
-        refuse_beside_the_node(backend, f"'{words[0]}'")
+        reject_on_trial_copy(backend, f"'{words[0]}'")
     if words[0] == "sync":
-        return _tell([failure for each in kept_secrets() for failure in each.write(each.read(), nodes)])
+        return _report_failures([failure for each in stored_secrets() for failure in each.write(each.read(), nodes)])
     command, resource, name, *value = words
     of = Secret(resource, name)
     if no_cib:
@@ -65,7 +68,7 @@ def _answer(call: ToolCall) -> int:
     if command == "delete" and known != MARK:
         return _delete_plain(backend, of, nodes)
     if command == "get":
-        call.say(f"{of.read()}\n")
+        call.print_text(f"{of.read()}\n")
         return exit_codes.OK
     if command == "check":
         return _check(of, nodes)
@@ -77,47 +80,54 @@ def _in_cib(backend: Backend, of: Secret) -> str | None:
 
 
 def _delete_plain(backend: Backend, of: Secret, nodes: list[str]) -> int:
-    """A parameter that is no secret goes all the same, and so do files that were left of it."""
+    """Delete a parameter that is not a secret, and any leftover secret files for it."""
     edit(backend, lambda copy: delete_parameter(copy, find_resource(copy, of.resource), _TAG, of.name))
-    return _tell(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
+    return _report_failures(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
 
 
 def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> None:
-    """What does not go with the value that the CIB has. Raises Failure."""
+    """Raise Failure if the command conflicts with the parameter's current value in the CIB."""
     what = f"parameter '{of.name}' of '{of.resource}'"
     if command in ("get", "check") and known != MARK:
-        raise Failure(exit_codes.CONFIG, f"{what} is not kept in files")
+        raise Failure(exit_codes.CONFIG, f"{what} is not stored as a secret")
     if command == "set" and known not in (None, "", MARK, *value):
-        raise Failure(exit_codes.CONFIG, f"the CIB has another value for {what}: delete or stash that first")
+        raise Failure(
+            exit_codes.CONFIG,
+            f"the CIB has a different value for {what}: first remove that value with 'cibsecret delete', or "
+            "make it a secret with 'cibsecret stash'",
+        )
     if command == "unstash" and known != MARK:
-        raise Failure(exit_codes.NO_SUCH, f"{what} is not kept in files")
+        raise Failure(exit_codes.NO_SUCH, f"{what} is not stored as a secret")
     if command == "stash" and not known:
         raise Failure(exit_codes.NO_SUCH, f"{what} has no value")
     if command == "stash" and known == MARK:
-        raise Failure(exit_codes.EXISTS, f"{what} is kept in files already")
+        raise Failure(exit_codes.EXISTS, f"{what} is already stored as a secret")
 
 
 def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
     if command == "get":
-        call.say(f"{of.read()}\n")
+        call.print_text(f"{of.read()}\n")
         return exit_codes.OK
     if command == "check":
         return _check(of, nodes)
     if command == "delete":
-        return _tell(of.remove(nodes))
+        return _report_failures(of.remove(nodes))
     if command == "set" and value:
-        return _tell(of.write(value[0], nodes))
-    raise UsageError("-C goes with set and a value, get, check and delete")
+        return _report_failures(of.write(value[0], nodes))
+    raise UsageError("-C can be used only with get, check, delete, or set with a value")
 
 
 def _check(of: Secret, nodes: list[str]) -> int:
-    """What differs is told; nothing where all is well, as scripts expect."""
+    """Print the nodes that store a different value for a secret.
+
+    Print nothing if all values match, because scripts expect that.
+    """
     wrong = [f"{node}: {what}" for node, what in of.compare(nodes).items() if what]
-    _tell(wrong)
+    _report_failures(wrong)
     return exit_codes.DIGEST if wrong else exit_codes.OK
 
 
-def _tell(failures: list[str]) -> int:
+def _report_failures(failures: list[str]) -> int:
     sys.stderr.write("".join(f"WARNING: {failure}\n" for failure in failures))
     return exit_codes.ERROR if failures else exit_codes.OK
 

@@ -1,22 +1,23 @@
-"""What can follow in a line: names of levels and commands, ids, agents, parameters, values.
+"""Tab completion of levels, commands, ids, agents, parameters and values.
 
-Configuration lines ask the grammar what it accepts; everything else is in the tables of the levels.
+Object definitions are completed from the grammar, and commands from the tables of the levels.
 """
 
 from __future__ import annotations
 
-from crmsh.help.texts import TOPICS
+from crmsh.help.texts import INDEXES, TOPICS
+from crmsh.help.user_manual import page_names
+from crmsh.levels.command_framework import Command, Completion, Level, ShellSession
 from crmsh.levels.command_lookup import EVERYWHERE, find
-from crmsh.levels.framework import Command, Completion, Level, ShellSession
-from crmsh.shell.candidates import REQUIRED, source
+from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
-from manage.ground.failure import Failure
+from manage.common.tool_error import Failure
 from manage.language.keywords import USAGES
-from manage.language.words import Word, split_words
+from manage.language.word_splitting import Word, split_words
 
 
 def complete_line(session: ShellSession, line: str) -> list[Completion]:
-    """The candidates for the last word of a line that begin as it does: what is required first, else sorted."""
+    """Return the sorted completions for the last word of a line, with required parameters first."""
     words = split_words(line, partial=True)
     current = words.pop() if words and not line[-1:].isspace() else Word("", len(line), len(line))
     try:
@@ -24,7 +25,7 @@ def complete_line(session: ShellSession, line: str) -> list[Completion]:
     except Failure:
         found = []
     fitting = {c.text: c for c in found if c.text.startswith(current.text) and c.text}
-    # Without the sign, so that `interval=` comes before `interval-origin=`.
+    # Ignore the `=` when sorting, so that `interval=` comes before `interval-origin=`.
     return sorted(fitting.values(), key=lambda c: (not c.help.startswith(REQUIRED), c.text.removesuffix("="), c.text))
 
 
@@ -34,7 +35,7 @@ def _candidates(session: ShellSession, words: list[Word], current: Word) -> list
     if found.keyword:
         return object_candidates(session, found.object_words(words), current)
     if found.everywhere:
-        return _everywhere_candidates(session, found.everywhere, texts[found.place + 1 :])
+        return _builtin_candidates(session, found.everywhere, texts[found.place + 1 :])
     if found.command is not None and found.command.complete is not None:
         return found.command.complete(session, texts[found.place + 1 :], current.text)
     if found.command is not None:
@@ -42,20 +43,29 @@ def _candidates(session: ShellSession, words: list[Word], current: Word) -> list
     return [] if found.unknown else _level_candidates(found.level, bool(words))
 
 
-def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
-    """What `help` has pages for, and where `cd` can go."""
+def _builtin_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
+    """Return the completions for the arguments of `help` and `cd`."""
     if name == "cd":
-        above = [Completion("..", "one level up"), Completion("/", "the top"), Completion("-", "where one was before")]
+        above = [
+            Completion("..", "one level up"),
+            Completion("/", "the top level"),
+            Completion("-", "the previous level"),
+        ]
         return [] if words else above + [Completion(below, "level") for below in session.path[-1].below]
     if name not in ("help", "?"):
         return []
+    if words == ["manual"]:
+        return [Completion(page, "manual page") for page in page_names()]
     found = find(session.path[-1], words)
     if found.command is not None or found.unknown or found.keyword:
         return []
     return _level_candidates(found.level, nested=True) + (
         []
         if words
-        else [Completion("topics", "what there is to read"), *(Completion(topic, "topic") for topic in TOPICS)]
+        else [
+            Completion("topics", "list the help topics"),
+            *(Completion(topic, "topic") for topic in (*TOPICS, *INDEXES)),
+        ]
     )
 
 

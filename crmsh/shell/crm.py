@@ -1,95 +1,135 @@
-"""`crm`: the cluster's shell; one command, a file or standard input of commands, or the prompt."""
+"""The entry point of `crm`. It runs one command, a script, or the interactive prompt."""
 
 from __future__ import annotations
 
 import os
 import sys
-from contextlib import suppress
+from contextlib import redirect_stdout, suppress
 from typing import TYPE_CHECKING
 
-from crmsh.caller.frame import INTERRUPTED
-from crmsh.caller.opening import open_backend
-from crmsh.caller.preferences import EDIT_PREFIX, checked, directory, distrusted, name_of, place_of_edits
-from crmsh.caller.preferences import load as load_preferences
-from crmsh.caller.shadow_copies import shadow_path
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.preferences import EDIT_PREFIX, canonical_name, checked, directory, distrusted, edit_directory
+from crmsh.invocation.preferences import load as load_preferences
+from crmsh.invocation.shadow_copies import shadow_path
+from crmsh.invocation.tool_runner import INTERRUPTED
+from crmsh.levels.command_framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ANSWERS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.shell.tidy_end import tidy_end
-from ipc.digits import is_number
-from ipc.on_demand import on_demand
+from crmsh.shell.signal_exit import exit_on_signal
+from ipc.lazy_import import on_demand
+from ipc.text.integer_parsing import is_number
 from ipc.version import VERSION
-from manage.ground.failure import Failure, in_words
-from manage.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
-from manage.ground.text_files import piped_text, text_of
-from manage.language.grammar_tables import keep_tables_in
-from manage.language.script import logical_lines
-from manage.language.words import quote
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
+from manage.common.text_files import piped_text, text_of
+from manage.common.tool_error import Failure, format_os_error
+from manage.language.line_continuation import logical_lines
+from manage.language.parser_table_cache import keep_tables_in
+from manage.language.word_splitting import quote
 
 if TYPE_CHECKING:
-    from crmsh.shell import completion, edited_texts, interactive
+    from crmsh.invocation import json_output
+    from crmsh.shell import completion, editor_temp_files, interactive
 else:
+    json_output = on_demand("crmsh.invocation.json_output")
     completion = on_demand("crmsh.shell.completion")
     interactive = on_demand("crmsh.shell.interactive")
-    edited_texts = on_demand("crmsh.shell.edited_texts")
+    editor_temp_files = on_demand("crmsh.shell.editor_temp_files")
 
 OPTIONS = (
     Option("file", ("-f", "--file"), "read commands from FILE (- is standard input)", REQUIRED, "FILE"),
     Option("cib", ("-c", "--cib"), "start in the shadow CIB NAME", REQUIRED, "NAME"),
-    Option("display", ("-D", "--display"), "plain, color, color-always or uppercase", REQUIRED, "STYLE"),
-    Option("force", ("-F", "--force"), "answer yes to everything, commit in spite of errors"),
-    Option("no", ("-n", "--no"), "answer no to everything"),
-    Option("yes", ("-y", "--yes"), "answer yes to every question; errors still refuse"),
-    Option("dry-run", ("--dry-run",), "say what commands would change and what the cluster would do then; do nothing"),
-    Option("quiet", ("--ignore-warnings",), "tell no warnings"),
-    Option("wait", ("-w", "--wait"), "wait for the cluster after each command that changes something"),
-    Option("history", ("-H", "--history"), "let the history level read a report or a saved session", REQUIRED, "FILE"),
-    Option("debug", ("-d", "--debug"), "show the place in the program of an unexpected error"),
-    Option("regression", ("-R", "--regression-tests"), "write each line of a file before what comes of it"),
-    Option("option", ("-o", "--opt"), "set a preference", REQUIRED, "NAME=VALUE"),
+    Option("display", ("-D", "--display"), "output style: plain, color, color-always or uppercase", REQUIRED, "STYLE"),
+    Option("force", ("-F", "--force"), "answer yes to every question, skip safety checks and commit despite errors"),
+    Option("no", ("-n", "--no"), "answer no to every question"),
+    Option("yes", ("-y", "--yes"), "answer yes to every question, but keep the safety checks"),
+    Option("dry-run", ("--dry-run",), "show the changes and their effects without making them"),
+    Option("json", ("--json",), "print the result of one command, or its error, as a JSON object"),
+    Option("quiet", ("--ignore-warnings",), "do not print warnings"),
+    Option("wait", ("-w", "--wait"), "wait until the cluster is idle after each change"),
+    Option(
+        "history",
+        ("-H", "--history"),
+        "make the 'crm history' commands read this report archive or saved session",
+        REQUIRED,
+        "FILE",
+    ),
+    Option("debug", ("-d", "--debug"), "show the traceback of an unexpected error"),
+    Option("regression", ("-R", "--regression-tests"), "echo each line of a script before its output"),
+    Option("option", ("-o", "--opt"), "set a shell option for this run", REQUIRED, "NAME=VALUE"),
     Option(
         "compgen",
         ("--compgen",),
-        "print what can follow: POINT is the place of the cursor in LINE",
+        "print the completions for LINE at cursor position POINT",
         REQUIRED,
         "POINT LINE",
     ),
     Option("version", ("--version",), "print the version"),
-    Option("help", ("-h", "--help"), "this text"),
+    Option("help", ("-h", "--help"), "show this help"),
 )
 CRMSH_VERSION = "5.0.0"
-"""The release whose commands these are: scripts look for `crm X.Y.Z`."""
-_LEAVING_THE_CIB = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
-"""Commands of the level cib after which the same CIB is in use, whether they fail or not."""
+"""The crmsh release that this shell is compatible with. Scripts look for `crm X.Y.Z` in the version output."""
+_NON_SWITCHING_COMMANDS = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
+"""Commands of the `cib` level that never switch to another CIB."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
+_ONE_COMMAND = "--json needs one complete command on the command line, such as 'crm --json resource status'"
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the shell; returns 0 when all went well, 1 when a command failed, 2 for a wrong command line."""
+    """Run the shell. Return 0 on success, 1 if a command failed, or 2 for an invalid command line.
+
+    `query` has further exit codes.
+    """
     arguments = sys.argv[1:] if argv is None else argv
     own, words = _split(arguments)
     try:
         given = parse(OPTIONS, own)
     except UsageError as error:
-        sys.stderr.write(f"crm: {error}\n")
-        return 2
+        return _usage_error(error, as_json="--json" in own)
     if given.has("help"):
-        sys.stdout.write(help_text("crm", "the cluster's shell", OPTIONS, "[options] [level] [command] [arguments]"))
+        sys.stdout.write(
+            help_text("crm", "the cluster management shell", OPTIONS, "[options] [level] [command] [arguments]")
+        )
+        sys.stdout.write("\nRun 'crm help' to list the commands, or 'crm help manual' for the manual.\n")
         return 0
     if given.has("version"):
         sys.stdout.write(f"crm {CRMSH_VERSION} (Pacekeeper {VERSION})\n")
         return 0
     try:
+        if given.has("json") and (given.has("file") or not words):
+            raise UsageError(_ONE_COMMAND)
         session = _open_session(given)
     except UsageError as error:
-        sys.stderr.write(f"crm: {error}\n")
-        return 2
+        return _usage_error(error, as_json=given.has("json"))
     if given.has("compgen"):
         found = completion.complete_line(session, _line_to_complete(given.get("compgen"), words))
         sys.stdout.write("".join(f"{candidate.text}\n" for candidate in found))
         return 0
+    if session.json is None:
+        return _run_and_clean_up(session, given, words)
+    with redirect_stdout(sys.stderr):
+        code = _run_and_clean_up(session, given, words)
     try:
-        with tidy_end():
+        sys.stdout.write(session.json.text(ok=code == session.exit_code))
+        sys.stdout.flush()
+    except BrokenPipeError:
+        return _broken_pipe()
+    return code
+
+
+def _usage_error(error: UsageError, *, as_json: bool) -> int:
+    """Report an invalid command line, and return the exit code."""
+    sys.stderr.write(f"crm: {error}\n")
+    if as_json:
+        output = json_output.JsonOutput()
+        output.add_message("error", str(error), [])
+        sys.stdout.write(output.text(ok=False))
+    return 2
+
+
+def _run_and_clean_up(session: ShellSession, given: Parsed, words: list[str]) -> int:
+    """Run the session, remove its temporary files, and return the exit code."""
+    try:
+        with exit_on_signal():
             return _run(session, given, words)
     except BrokenPipeError:
         return _broken_pipe()
@@ -97,20 +137,20 @@ def main(argv: list[str] | None = None) -> int:
         sys.stderr.write("\n")
         return INTERRUPTED
     except OSError as error:
-        session.error(in_words(error))
+        session.error(format_os_error(error))
         return 1
     finally:
         for name in session.own_shadows.values():
             with suppress(OSError):
                 shadow_path(name).unlink()
         if session.history is not None:
-            session.history.source.give_up()
+            session.history.source.close()
 
 
 def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
-    """What the command line asks for."""
+    """Run the start-up file, then the script, command or prompt that the command line selects."""
     if _has_edits():
-        for sentence in edited_texts.interrupted(session.obscured):
+        for sentence in editor_temp_files.recover_interrupted_edits(session.obscured):
             session.info(sentence)
     if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
         return 1
@@ -124,22 +164,26 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
 
 
 def _has_edits() -> bool:
-    """Whether texts are being edited, or were left by a shell that was killed; at most starts there are none."""
+    """Return whether any temporary directory of an `edit` command exists, whether its shell is still running or was
+    killed.
+
+    If there is none, the slower search for interrupted edits can be skipped.
+    """
     try:
-        return any(name.startswith(EDIT_PREFIX) for name in os.listdir(place_of_edits()))
+        return any(name.startswith(EDIT_PREFIX) for name in os.listdir(edit_directory()))
     except OSError:
         return False
 
 
 def _cache() -> str:
-    """Where the user's own cache is; empty where he has no home."""
+    """Return the shell's cache directory, or "" if the user has no home directory."""
     home = os.environ.get("HOME")
     cache = os.environ.get("XDG_CACHE_HOME") or (f"{home}/.cache" if home else "")
     return f"{cache}/crm" if cache else ""
 
 
 def _open_session(given: Parsed) -> ShellSession:
-    """The session at the root level, as the command line and the files of preferences want it. Raises UsageError."""
+    """Create a session from the command line and the saved preferences. Raise UsageError for an invalid option."""
     display = given.get("display")
     if display and display not in DISPLAYS:
         raise UsageError(f"unknown display '{display}': expected {', '.join(DISPLAYS)}")
@@ -147,7 +191,7 @@ def _open_session(given: Parsed) -> ShellSession:
     preferences, problems = load_preferences()
     for text in given.all("option"):
         name, _, value = text.partition("=")
-        known = name_of(name)
+        known = canonical_name(name)
         if not known:
             raise UsageError(f"--opt {text}: there is no option '{name}': 'crm options show all' lists them")
         try:
@@ -166,6 +210,8 @@ def _open_session(given: Parsed) -> ShellSession:
         echo=given.has("regression"),
         display=display or preferences.get("output", ""),
         preferences=preferences,
+        json=json_output.JsonOutput() if given.has("json") else None,
+        out_stream=sys.stderr if given.has("json") else sys.stdout,
         path=[ROOT],
         history_source=given.get("history"),
     )
@@ -175,7 +221,11 @@ def _open_session(given: Parsed) -> ShellSession:
 
 
 def _line_to_complete(value: str, words: list[str]) -> str:
-    """The line up to the cursor, as bash has it: with the name of the command, which is left out; or a line alone."""
+    """Return the text to tab-complete.
+
+    When bash calls crm, `value` is the cursor position and `words[0]` is the command line. The result is then the text
+    between the program name and the cursor. Otherwise, the result is `value`.
+    """
     if not words or not is_number(value):
         return value
     command, _, rest = words[0][: int(value)].partition(" ")
@@ -183,22 +233,27 @@ def _line_to_complete(value: str, words: list[str]) -> str:
 
 
 def _run_start_file(session: ShellSession) -> bool:
-    """The commands that somebody wants at each start. What fails in them is told, and is no failure of this run.
+    """Run the crm commands in the user's start-up file, `rc`.
 
-    Returns False where they were to choose a shadow copy, and could not.
+    Errors are printed but do not affect the exit status. Return False only if the file tried to switch to a shadow CIB
+    and that failed.
     """
     path = os.path.join(directory(), "rc")
     if os.path.exists(path):
         if why := distrusted(path):
             session.warning(why)
             return True
-        _run_file(session, path, [])
-        session.failed, session.line_number = False, 0
+        output, session.json = session.json, None  # the file's commands must not add to the command's document
+        try:
+            _run_file(session, path, [])
+        finally:
+            session.json = output
+        session.failed, session.line_number, session.exit_code = False, 0, 0
     return not session.lacks_shadow
 
 
 def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
-    """The shell's own options, and the words of the command: from the first word that is no option."""
+    """Split the arguments into the shell's own options and the command, which starts at the first non-option."""
     with_value = {name for option in OPTIONS if option.value == REQUIRED for name in option.names}
     at = 0
     while at < len(arguments) and arguments[at].startswith("-") and len(arguments[at]) > 1:
@@ -209,26 +264,29 @@ def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
 
 
 def _run_words(session: ShellSession, words: list[str]) -> int:
-    """One command from the command line; the name of a level alone starts the prompt there."""
+    """Run the command given on the command line. A level name alone starts the prompt at that level."""
     answers = []
-    while len(words) > 1 and words[-1] in ANSWERS:
+    while len(words) > 1 and words[-1] in CHANGE_OPTIONS:
         answers.append(words.pop())
-    session.take_answers(answers)
+    session.apply_options(answers)
     depth = len(session.path)
     session.is_single = True
     try:
         succeeded = run_line(session, _line_of(session, words))
         if succeeded and len(session.path) > depth:
+            if session.json:
+                session.error(_ONE_COMMAND)
+                return 2
             session.is_single = False
             return _run_prompt(session) if sys.stdin.isatty() else _run_file(session, "-", [])
         leave_all(session)
     except Quit:
         pass
-    return 1 if session.failed or not succeeded else 0
+    return 1 if session.failed or not succeeded else session.exit_code
 
 
 def _line_of(session: ShellSession, words: list[str]) -> str:
-    """The line that the words of a command line make; without add-quotes it is split again at all blanks."""
+    """Join command-line arguments into one line, quoting them unless add-quotes is off."""
     return " ".join(words if session.preferences.get("add-quotes") == "no" else map(quote, words))
 
 
@@ -248,14 +306,20 @@ def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
 
 
 def _run_stream(session: ShellSession, text: str) -> int:
-    """Commands, one a line; a failed one does not stop the rest, unless that would go to another CIB than meant."""
+    """Run a crm script line by line, continuing after errors.
+
+    Stop if a command that selects a CIB fails, because the following lines would change the wrong CIB.
+    """
     echo = _Echo(session, text.splitlines() if session.echo else [])
     try:
         for number, line in logical_lines(text.removeprefix("\ufeff")):
             echo.up_to(number)
             session.line_number = number
             if not run_line(session, line) and _chooses_cib(session, line):
-                session.error("the input ends here: what follows was meant for a shadow CIB that is not in use")
+                session.error(
+                    "the script was aborted, because its remaining commands were meant for a shadow CIB "
+                    "that could not be selected"
+                )
                 session.lacks_shadow = True
                 session.drop_copy()
                 break
@@ -264,11 +328,13 @@ def _run_stream(session: ShellSession, text: str) -> int:
         pass
     leave_all(session)
     session.out_stream.flush()
-    return 1 if session.failed else 0
+    return 1 if session.failed else session.exit_code
 
 
 def _chooses_cib(session: ShellSession, line: str) -> bool:
-    """Whether a line, however it is mistyped, may have been meant to say which CIB the following ones work on."""
+    """Return whether a script line looks like a command that switches to another CIB, such as `cib use`, even if it is
+    mistyped.
+    """
     words = line.split()
     if words and "configure".startswith(words[0]):
         words.pop(0)
@@ -278,17 +344,17 @@ def _chooses_cib(session: ShellSession, line: str) -> bool:
         return "cib" in "".join(words[1:2]).split("/")
     elif session.path[-1].name != "cib":
         return False
-    return bool(words) and words[0] not in _LEAVING_THE_CIB
+    return bool(words) and words[0] not in _NON_SWITCHING_COMMANDS
 
 
 class _Echo:
-    """Writes the lines of a file as they are read (-R), which is how transcripts are made."""
+    """Echoes the lines of a script as they are run (-R), to produce a transcript."""
 
     def __init__(self, session: ShellSession, lines: list[str]) -> None:
         self._session, self._lines, self._written = session, lines, 0
 
     def up_to(self, number: int) -> None:
-        """Write all up to this line and those that continue it."""
+        """Echo the script up to line `number`, including its continuation lines."""
         while self._written < len(self._lines):
             line = self._lines[self._written]
             self._session.out_stream.write(f".INP: {line}\n")
@@ -298,13 +364,13 @@ class _Echo:
 
 
 def _run_prompt(session: ShellSession) -> int:
-    """The prompt, whose module takes longer to load than most commands take."""
+    """Run the interactive prompt. Its module is slow to import, so it is loaded only here."""
     session.interactive = True
     return interactive.run_prompt(session)
 
 
 def _broken_pipe() -> int:
-    """The reader of our output went away: say nothing, not even at the interpreter's end."""
+    """Redirect a broken standard output to /dev/null, so that the flush at exit is silent, and return 1."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     return 1
 

@@ -1,52 +1,52 @@
-"""`crm_report`: `crm report` with the options of Pacemaker's own tool, as sosreport calls it."""
+"""`crm_report`: `crm report` with the options of Pacemaker's tool, which sosreport uses."""
 
 from __future__ import annotations
 
 import sys
 import time
 
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.option_parser import REQUIRED, Option, UsageError
 
 _SAME = {"from": "-f", "to": "-t", "nodes": "-n", "log": "-E", "pattern": "-p", "looked-for": "-L", "user": "-u"}
-"""What `crm report` calls options that have a value."""
+"""The `crm report` equivalents of the options that take a value."""
 TOOL = Tool(
     "crm_report",
-    "collect what is needed to find out what went wrong",
+    "collect logs and configuration for troubleshooting",
     (
-        Option("from", ("-f", "--from"), "begin of the time frame (12 hours ago)", REQUIRED, "TIME"),
-        Option("to", ("-t", "--to"), "its end (now)", REQUIRED, "TIME"),
-        Option("nodes", ("-n", "--nodes"), "only these nodes (all that the configuration has)", REQUIRED, "NODES"),
-        Option("single", ("-S", "--single-node"), "only this node"),
-        Option("log", ("-l", "--logfile"), "a further log", REQUIRED, "FILE"),
-        Option("no-messages", ("-M",), "without the system's log"),
-        Option("pattern", ("-p",), "mask the values of these names too", REQUIRED, "PATTERN"),
-        Option("looked-for", ("-L",), "list lines of the logs that fit this, too", REQUIRED, "REGEX"),
+        Option("from", ("-f", "--from"), "start of the time range (default: 12 hours ago)", REQUIRED, "TIME"),
+        Option("to", ("-t", "--to"), "end of the time range (default: now)", REQUIRED, "TIME"),
+        Option("nodes", ("-n", "--nodes"), "collect from these nodes (default: all)", REQUIRED, "NODES"),
+        Option("single", ("-S", "--single-node"), "collect from this node only"),
+        Option("log", ("-l", "--logfile"), "include an additional log file", REQUIRED, "FILE"),
+        Option("no-messages", ("-M",), "omit the system log"),
+        Option("pattern", ("-p",), "also mask parameters whose names match PATTERN", REQUIRED, "PATTERN"),
+        Option("looked-for", ("-L",), "also list log lines that match REGEX", REQUIRED, "REGEX"),
         Option("user", ("-u", "--user"), "log in to other nodes as this user", REQUIRED, "USER"),
-        Option("directory", ("-d", "--as-directory"), "leave a directory, no .tar.bz2"),
-        Option("dest", ("--dest",), "where the report is to be", REQUIRED, "DEST"),
-        Option("cluster", ("-c", "--cluster"), "accepted", REQUIRED, "TYPE"),
-        Option("corosync", ("-C", "--corosync"), "accepted"),
-        Option("depth", ("-D", "--max-depth"), "accepted", REQUIRED, "NUMBER"),
-        Option("sos-mode", ("--sos-mode",), "accepted"),
+        Option("directory", ("-d", "--as-directory"), "create a directory instead of a .tar.bz2 archive"),
+        Option("dest", ("--dest",), "path of the report", REQUIRED, "DEST"),
+        Option("cluster", ("-c", "--cluster"), "ignored", REQUIRED, "TYPE"),
+        Option("corosync", ("-C", "--corosync"), "ignored"),
+        Option("depth", ("-D", "--max-depth"), "ignored", REQUIRED, "NUMBER"),
+        Option("sos-mode", ("--sos-mode",), "ignored"),
         Option("rsh", ("-e", "--rsh"), "", REQUIRED, "COMMAND"),
         Option("cts", ("-T", "--cts", "--cts-log"), "", REQUIRED, "TEST"),
         Option("version", ("-v", "-$", "--version"), "print the version"),
-        Option("help", ("-h", "-?", "--help", "--help-all"), "this text"),
+        Option("help", ("-h", "-?", "--help", "--help-all"), "show this help"),
     ),
     usage="[options] [DEST]",
     formats=("text",),
     words=True,
     refused={
-        "rsh": "other nodes are asked through the cluster or over ssh",
-        "cts": "there are no tests of Pacemaker's here",
+        "rsh": "a custom remote shell is not supported; other nodes are reached through the cluster or over ssh",
+        "cts": "Pacemaker's Cluster Test Suite is not supported",
     },
 )
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

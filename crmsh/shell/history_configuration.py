@@ -1,17 +1,20 @@
-"""Commands of the history level about configurations and states of the past: show, compare, draw."""
+"""`crm history` commands that show, compare and draw past configurations and statuses."""
 
 from __future__ import annotations
 
-from crmsh.caller.opening import file_backend
-from crmsh.levels.framework import ShellSession
-from crmsh.shell.history_saved import history_of
-from crmsh.shell.programs import draw
-from crmsh.tools.crm_mon import status_text
-from manage.comparison import configuration_text, differences, word_differences
-from manage.configuration.dot import dot_of
+from crmsh.invocation.cib_selection import file_backend
+from crmsh.levels.command_framework import ShellSession
+from crmsh.levels.json_documents import Diff, Text
+from crmsh.shell.external_programs import draw
+from crmsh.shell.history_sessions import history_of
+from crmsh.tools.crm_mon import status_document, status_text
+from manage.configuration.as_json import exported
+from manage.configuration.graphviz_output import dot_of
+from manage.configuration.show import select
 from manage.configuration.working_copy import WorkingCopy
-from manage.history.decision import ReplayedDecision, read_input
-from manage.history.source import LIVE
+from manage.history.log_locations import LIVE
+from manage.history.scheduler_replay import SchedulerReplay, read_input
+from manage.text_diff import configuration_text, differences, word_differences
 
 
 def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:
@@ -30,24 +33,33 @@ def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Show the configuration, or what ran where, before a transition."""
-    session.out(_texts(session, arguments[:1] or [""], "status" in arguments[1:])[0])
+    """Show the configuration or status before a transition."""
+    word, status = arguments[0] if arguments else "", "status" in arguments[1:]
+    if not session.json:
+        session.out(_texts(session, [word], status)[0])
+        return
+    backend = session.backend if word == LIVE else file_backend(str(history_of(session).find_input(word).path))
+    if status:
+        session.report(status_document([], backend))
+    else:
+        elements = select(WorkingCopy.from_bytes(backend.read()), [])
+        session.report(exported(elements, session.obscured))
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
-    """What differs between two transitions, line by line."""
+    """Compare the inputs of two transitions line by line."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
-    _tell(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
+    _print_difference(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
 
 
 def wdiff(session: ShellSession, arguments: list[str]) -> None:
-    """What differs between two transitions, word by word."""
+    """Compare the inputs of two transitions word by word."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
-    _tell(session, word_differences(old, new))
+    _print_difference(session, word_differences(old, new))
 
 
-def _tell(session: ShellSession, text: str) -> None:
-    session.out(text)
+def _print_difference(session: ShellSession, text: str) -> None:
+    session.report(Diff(text), text)
     if not text:
         session.info("there is no difference")
 
@@ -57,10 +69,10 @@ def graph(session: ShellSession, arguments: list[str]) -> None:
     kept = history_of(session).find_input(arguments[0] if arguments else "")
     words = [word for word in arguments[1:] if word not in ("dot", "actions")]
     if "actions" in arguments:
-        text = ReplayedDecision(kept).graph()
+        text = SchedulerReplay(kept).graph()
     else:
         text = dot_of(WorkingCopy.from_bytes(read_input(kept)))
     if words:
         draw(text, words[0], words[1] if len(words) > 1 else "")
     else:
-        session.out(text)
+        session.report(Text(text), text)

@@ -1,4 +1,4 @@
-"""Commands of the history level that tell incidents, and how long each service was away."""
+"""`crm history incidents` and `availability`, which report outages and downtime."""
 
 from __future__ import annotations
 
@@ -10,43 +10,76 @@ from contextlib import suppress
 from datetime import datetime
 
 import msgspec
+from msgspec import Struct
 
 from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.history_saved import history_of
-from manage.actions.other_nodes import known_nodes
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.ground.packing import read_file
+from crmd.incidents.records import Incident
+from crmsh.invocation.json_output import json_text
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.shell.history_sessions import history_of
+from manage.actions.run_on_nodes import known_nodes
+from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
 from manage.history import incidents as account
-from manage.history.source import HistorySource
-from manage.history.times import parse_time, show_time
-from manage.status.served import read_served
-from pengine.local_zone import zone_here
+from manage.history.log_locations import HistorySource
+from manage.history.time_formats import parse_time, show_time
+from manage.status.service_status import read_status_with_services
+from pengine.local_timezone import process_zone
 
-USUAL_S = 30 * 86400
+DEFAULT_PERIOD_S = 30 * 86400
 CAUSES_MAX = 3
-"""Of a service, in the text."""
+"""The maximum number of causes listed per service in text output."""
 
 
-class _Asked(msgspec.Struct, frozen=True):
+class DescribedIncident(Incident, omit_defaults=False):
+    """A cause with the events and outages that followed from it. The first step is the cause."""
+
+    text: str = ""
+
+
+class _Period(Struct, frozen=True):
+    since: int
+    """The start of the period, in milliseconds since the epoch."""
+    until: int
+    missing: dict[str, str]
+    """For each node whose records could not be read, the reason."""
+
+
+class IncidentReport(_Period, frozen=True):
+    """The incidents of a period. Times are in milliseconds since the epoch."""
+
+    incidents: list[DescribedIncident]
+
+
+class AvailabilityReport(_Period, frozen=True):
+    """The availability of services in a period."""
+
+    services: list[account.Availability]
+
+
+class _IncidentQuery(Struct, frozen=True):
     told: account.Incidents
     form: str
     """`--json`, `--csv`, or empty."""
     services: list[str]
-    """Those that are meant."""
+    """The services to report on."""
     is_all: bool
 
 
 def incidents(session: ShellSession, arguments: list[str]) -> None:
-    """A line for each incident."""
-    asked = _ask(session, arguments)
+    """Print the incidents as text, JSON or CSV."""
+    asked = _run_query(session, arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in told.incidents if asked.is_all or not meant.isdisjoint(each.services)]
     if asked.form == "--json":
-        stories = [{**msgspec.structs.asdict(each), "text": account.story(each, told.until)} for each in found]
-        _json(session, told, incidents=stories)
+        stories = [
+            DescribedIncident(**msgspec.structs.asdict(each), text=account.describe_incident(each, told.until))
+            for each in found
+        ]
+        document = IncidentReport(told.since, told.until, told.missing, stories)
+        session.report(document, json_text(document))
     elif asked.form == "--csv":
         rows = [
             (_iso(each.began), _iso(each.ended), each.cause, int(each.is_planned), *outage)
@@ -57,18 +90,19 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
         _csv(session, ("began", "ended", "cause", "planned", "service", "away_at_least_s", "away_at_most_s"), rows)
     else:
         for each in found:
-            session.out(f"{_time(each.began)}  {account.story(each, told.until)}")
+            session.out(f"{_time(each.began)}  {account.describe_incident(each, told.until)}")
         if not found:
             session.info(f"no incidents from {_time(told.since)} to {_time(told.until)}")
 
 
 def availability(session: ShellSession, arguments: list[str]) -> None:
-    """How often, how long and why each service was away."""
-    asked = _ask(session, arguments)
+    """Print each service's number of outages, downtime and outage causes."""
+    asked = _run_query(session, arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in account.availability(told, asked.services) if asked.is_all or each.service in meant]
     if asked.form == "--json":
-        _json(session, told, services=found)
+        document = AvailabilityReport(told.since, told.until, told.missing, found)
+        session.report(document, json_text(document))
     elif asked.form == "--csv":
         frame = _iso(told.since), _iso(told.until)
         rows = [(*msgspec.structs.astuple(each)[:-1], "; ".join(_causes(each)), *frame) for each in found]
@@ -79,10 +113,10 @@ def availability(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _table(found: list[account.Availability]) -> Iterable[str]:
-    rows = [("Service", "Outages", "Away", "Available")]
+    rows = [("Service", "Outages", "Downtime", "Available")]
     for each in found:
         count = f"{each.outages}{f' ({each.planned} planned)' if each.planned else ''}"
-        away = account.bounds_in_words(each.away_at_least_s * 1000, each.away_at_most_s * 1000)
+        away = account.format_bounds(each.away_at_least_s * 1000, each.away_at_most_s * 1000)
         percent = f"{each.percent_at_least:.4f} to {each.percent_at_most:.4f} %" if each.outages else "100 %"
         rows.append((each.service, count, away, percent))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
@@ -97,18 +131,20 @@ def _causes(one: account.Availability) -> list[str]:
     return [f"{cause}{f', {times} times' if times > 1 else ''}" for cause, times in one.causes.items()]
 
 
-def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
+def _run_query(session: ShellSession, arguments: list[str]) -> _IncidentQuery:
     history, now = history_of(session), time.time()
-    source, form, names = history.source, "", []
-    since = history.since if history.since is not None else now - USUAL_S if source.live else 0
+    source, form, names = history.source, "--json" if session.json else "", []
+    since = history.since if history.since is not None else now - DEFAULT_PERIOD_S if source.live else 0
     words = iter(arguments)
     for word in words:
         option, _, value = word.partition("=")
         if option == "--since":
             try:
-                since = parse_time(value or next(words, ""), int(now), zone_here())
+                since = parse_time(value or next(words, ""), int(now), process_zone())
             except ValueFormatError as error:
                 raise CommandError(f"--since: {error}") from None
+        elif word == "--csv" and session.json:
+            raise CommandError("--csv cannot be combined with 'crm --json': choose one format")
         elif word in ("--json", "--csv"):
             form = word
         elif word.startswith("-"):
@@ -120,44 +156,42 @@ def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
         nodes = known_nodes(session.backend) if source.live and session.backend.live else []
     told = account.gather(source, nodes, int(since * 1000), int((history.until or now) * 1000))
     for node, why in told.missing.items():
-        session.warning(f"what only {node} has seen is missing: {why}")
+        session.warning(f"incidents recorded only on {node} are missing: {why}")
     services = _services(session, source)
     if not names:
-        return _Asked(told, form, list(dict.fromkeys(services.values())), is_all=True)
+        return _IncidentQuery(told, form, list(dict.fromkeys(services.values())), is_all=True)
     services = {name: name for each in told.incidents for name in each.services} | services
     if unknown := [name for name in names if name not in services]:
         raise CommandError(f"there is no service '{unknown[0]}'{did_you_mean(unknown[0], list(services))}")
-    return _Asked(told, form, [services[name] for name in names], is_all=False)
+    return _IncidentQuery(told, form, [services[name] for name in names], is_all=False)
 
 
 def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
-    """The service of each resource, as far as a configuration can be had."""
+    """Map each resource to its top-level resource, such as the group or clone that contains it.
+
+    The result is empty if no configuration is available.
+    """
     kept = next((node.cib for node in source.nodes if node.cib is not None), None)
     for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
         with suppress(Failure, CibError):
             if read is not None:
-                found = read_served(read()).services
+                found = read_status_with_services(read()).services
                 return {name: s.name for s in found for name in (*s.resources, *(part.name for part in s.parts))}
     return {}
-
-
-def _json(session: ShellSession, told: account.Incidents, **rest: object) -> None:
-    whole = {"since": told.since, "until": told.until, "missing": told.missing, **rest}
-    session.out(msgspec.json.format(msgspec.json.encode(whole)).decode())
 
 
 def _csv(session: ShellSession, head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     for row in (head, *rows):
-        # A spreadsheet would take such a text for a formula.
+        # Escape text that a spreadsheet would interpret as a formula.
         writer.writerow([f"'{c}" if isinstance(c, str) and c.startswith(("=", "+", "-", "@")) else c for c in row])
     session.out(text.getvalue())
 
 
 def _time(at_ms: int) -> str:
-    return show_time(at_ms // 1000, zone_here())
+    return show_time(at_ms // 1000, process_zone())
 
 
 def _iso(at_ms: int) -> str:
-    return datetime.fromtimestamp(at_ms / 1000, zone_here()).isoformat(timespec="seconds") if at_ms else ""
+    return datetime.fromtimestamp(at_ms / 1000, process_zone()).isoformat(timespec="seconds") if at_ms else ""

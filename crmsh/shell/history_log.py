@@ -5,37 +5,49 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable
 
+from msgspec import Struct
+
 from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.shell.history_saved import history_of
-from manage.backend import BackendError
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.shell.history_sessions import history_of
+from manage.cib_backend import BackendError
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.history.decision import read_input
-from manage.history.events import about_nodes, about_resources, is_event, is_notable
+from manage.history.history_session import HistoryBrowser
 from manage.history.log_entry import LogEntry
-from manage.history.view import HistoryBrowser
-from manage.status.failures import failure_lines
-from manage.status.locating import primitive_names
+from manage.history.log_filters import about_nodes, about_resources, is_event, is_notable
+from manage.history.scheduler_replay import read_input
+from manage.status.failures import failure_lines, failures_of
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
+from manage.status.resource_location import primitive_names
+
+
+class Log(Struct, frozen=True):
+    """Log entries, oldest first. Times are in seconds since the epoch."""
+
+    entries: list[LogEntry]
 
 
 def show_entries(
     session: ShellSession, wanted: Callable[[LogEntry], bool], entries: Iterable[LogEntry] | None = None
 ) -> None:
-    """Show the lines that are wanted, of all in the time frame or of those that are given."""
+    """Print the log entries for which `wanted` returns true.
+
+    If `entries` is not given, search all entries in the selected time range.
+    """
     history = history_of(session)
     shown = False
     for entry in history.entries() if entries is None else entries:
         if wanted(entry):
-            session.out(entry.line)
+            session.report(Log([entry]), entry.line, append=True)
             shown = True
     if not shown:
-        session.info(f"nothing in the time frame ({history.frame_text}); 'limit' chooses another one")
+        session.report(Log([]))
+        session.info(f"no log entries in the time frame ({history.frame_text}); use 'limit' to change it")
 
 
 def log(session: ShellSession, arguments: list[str]) -> None:
@@ -49,12 +61,12 @@ def log(session: ShellSession, arguments: list[str]) -> None:
 
 
 def in_detail(history: HistoryBrowser, entry: LogEntry) -> bool:
-    """Whether logs show it with the level of detail that was chosen."""
+    """Return whether a log entry is shown at the selected level of detail."""
     return history.detail > 0 or not entry.event or is_notable(entry)
 
 
 def events(session: ShellSession, arguments: list[str]) -> None:
-    """Show what changed or went wrong."""
+    """Show the log entries about changes and failures."""
     show_entries(session, is_event)
 
 
@@ -66,12 +78,14 @@ def resource(session: ShellSession, arguments: list[str]) -> None:
     names = frozenset(each for name in arguments for each in primitive_names(status.resources if status else [], name))
     members = sorted(names - set(map(base_name, arguments)))
     show_entries(session, about_resources([*_with_members(history, arguments), *members]))
-    if status is not None and history.until is None and (lines := failure_lines(status, int(time.time()), names)):
-        session.out("\n".join(("Current failures on all nodes:", *lines)))
+    if status is not None and history.until is None:
+        lines = failure_lines(status, int(time.time()), names)
+        text = "\n".join(("Current failures on all nodes:", *lines)) if lines else ""
+        session.report(failures_of(status, names), text)
 
 
 def _current_status(session: ShellSession) -> ClusterStatus | None:
-    """Return None if the cluster does not run on this node. Its log is still readable."""
+    """Return the cluster status, or None if the cluster is not running on this node."""
     try:
         return read_status(session.backend.parsed())
     except BackendError:
@@ -79,7 +93,7 @@ def _current_status(session: ShellSession) -> ClusterStatus | None:
 
 
 def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:
-    """The names, and of groups, clones and bundles also what is in them."""
+    """Return the resource names together with the members of any groups, clones and bundles among them."""
     inputs = history.inputs(all_times=True)
     if not inputs:
         return names
@@ -88,7 +102,7 @@ def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:
     for name in names:
         element = copy.find(name)
         if element is None:
-            # It may have been deleted since: the log is asked for it all the same.
+            # The resource may have been deleted since. Search the log for it anyway.
             continue
         found += [child.get("id", "") for child in descendants(element) if child.tag in RESOURCES]
         found += sorted(bundle_parts(copy.document).get(name, ()))

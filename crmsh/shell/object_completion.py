@@ -1,4 +1,4 @@
-"""What can follow in a configuration line: the grammar knows the kinds of words, the CIB and agents the words."""
+"""Completion inside object definitions. The grammar gives the token types; the CIB and agents give the values."""
 
 from __future__ import annotations
 
@@ -9,30 +9,30 @@ from msgspec import Struct
 from cib.catalogue.bundle_options import BUNDLE_OPTIONS
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
-from cib.catalogue.setting import Setting
-from crmsh.levels.framework import Completion, ShellSession
-from crmsh.shell.candidates import REQUIRED, source
+from crmsh.levels.command_framework import Completion, ShellSession
+from crmsh.shell.completion_sources import REQUIRED, source
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.configuration.sections import CONTAINERS
-from manage.language.agents import find_agent
-from manage.language.constraint_items import ACTIONS, ROLES
+from manage.language.agent_names import find_agent
+from manage.language.constraint_parsing import ACTIONS, ROLES
+from manage.language.grammar_terminals import literals
 from manage.language.parse import expectation
-from manage.language.terminals import literals
-from manage.language.words import Word
+from manage.language.word_splitting import Word
 
 AskAgent = Callable[[str, str, str], AgentMetadata | None]
 
 
 def object_candidates(session: ShellSession, words: list[Word], current: Word) -> list[Completion]:
-    """What can follow the words of a configuration line, the keyword first."""
+    """Return the completions that can follow `words`, which start with an object keyword."""
     texts = [word.text for word in words]
     if "=" in current.text:
         return _value_candidates(session, texts[0].lower(), texts, current.text)
     expected = expectation(words)
     if expected is None:
         return []
-    # A set of parameters may have a score in front, which is for its rules: in the way of who looks for parameters.
+    # A parameter set may start with a score, but offering scores there would clutter the list of parameters.
     terminals = [name for name in expected.terminals if name != "SCORE" or _block(texts) in ("", "rule")]
     found = [Completion(word, "keyword") for word in literals(terminals)]
     accepted = set(expected.terminals)
@@ -41,7 +41,7 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
         found += _free_members(session, expected.keyword, texts) if is_container else source(session, "resource")
     if "MEMBER" in accepted or "MONITORED" in accepted or "OBJECT" in accepted:
         found += source(session, "resource")
-        found += _marks(expected.keyword, current.text)
+        found += _member_suffixes(expected.keyword, current.text)
     if "NODE_NAME" in accepted and expected.keyword != "node":
         found += source(session, "node")
     if "AGENT" in accepted:
@@ -67,8 +67,8 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
     return found
 
 
-def _marks(keyword: str, text: str) -> list[Completion]:
-    """Actions or roles behind the colon of a member."""
+def _member_suffixes(keyword: str, text: str) -> list[Completion]:
+    """Complete the action or role after `RESOURCE:` in a constraint."""
     name, colon, _ = text.partition(":")
     if not colon:
         return []
@@ -76,7 +76,7 @@ def _marks(keyword: str, text: str) -> list[Completion]:
 
 
 def _free_members(session: ShellSession, keyword: str, texts: list[str]) -> list[Completion]:
-    """Resources that can go into a container: for a group primitives outside of one, not listed yet."""
+    """Return the resources that can still be added to a group, clone or bundle."""
     tags = ("primitive",) if keyword in ("group", "bundle") else ("primitive", "group")
     found = []
     for element in session.copy.objects():
@@ -88,7 +88,7 @@ def _free_members(session: ShellSession, keyword: str, texts: list[str]) -> list
 
 
 def _block(texts: list[str]) -> str:
-    """The last word that opened a set or an operation."""
+    """Return the keyword of the clause being typed, such as `params` or `op`, or ""."""
     for text in reversed(texts[1:]):
         if text.lower() in ("params", "meta", "op", "utilization", "attributes", "op_params", "op_meta", "rule"):
             return text.lower()
@@ -96,23 +96,23 @@ def _block(texts: list[str]) -> str:
 
 
 class KnownOption(Struct, frozen=True):
-    """A name that can stand before `=` at some place of a line."""
+    """A parameter or attribute name that completion can offer before `=`."""
 
     name: str
     text: str = ""
-    """What it is for."""
+    """The option's description."""
     default: str = ""
     required: bool = False
     values: tuple[str, ...] = ()
 
     @property
     def short(self) -> str:
-        """For a list of candidates."""
+        """The short description shown in the completion menu."""
         return (REQUIRED if self.required else "") + (self.text or (f"default {self.default}" if self.default else ""))
 
     @property
     def sentence(self) -> str:
-        """All that is known of it."""
+        """The full description, including the default and the allowed values."""
         facts = ["required"] if self.required else []
         facts += [f"default {self.default}"] if self.default else []
         facts += [f"one of {', '.join(self.values)}"] if self.values else []
@@ -122,37 +122,41 @@ class KnownOption(Struct, frozen=True):
 def known_options(
     session: ShellSession, keyword: str, texts: list[str], ask: AskAgent | None = None
 ) -> list[KnownOption]:
-    """What can stand before `=` behind these words of a line. `ask` reads an agent's metadata."""
+    """Return the options that are valid after the given words. `ask` reads an agent's metadata."""
     block = _block(texts)
     if keyword == "bundle":
-        return [_of(setting) for setting in _of_bundle(texts)]
+        return [_option_from_setting(setting) for setting in _bundle_settings(texts)]
     if keyword == "property":
-        return [_of(option, name) for name, option in OPTION_BY_NAME.items() if not option.private]
+        return [_option_from_setting(option, name) for name, option in OPTION_BY_NAME.items() if not option.private]
     if keyword == "rsc_defaults":
-        return [_of(setting) for setting in RESOURCE_META]
+        return [_option_from_setting(setting) for setting in RESOURCE_META]
     if keyword == "op_defaults" or block == "op":
-        return [_of(setting) for setting in OPERATION_ATTRIBUTES]
+        return [_option_from_setting(setting) for setting in OPERATION_ATTRIBUTES]
     if keyword in ("primitive", "rsc_template", "group", "clone") and block == "meta":
-        return [_of(setting) for setting in (*(CLONE_META if keyword == "clone" else ()), *RESOURCE_META)]
+        return [
+            _option_from_setting(setting) for setting in (*(CLONE_META if keyword == "clone" else ()), *RESOURCE_META)
+        ]
     if keyword in ("primitive", "rsc_template") and block in ("", "params"):
         return _parameters(session, texts, ask)
     if keyword == "order":
-        return [KnownOption("symmetrical", "whether they stop in the reverse order", "true", values=("true", "false"))]
+        return [
+            KnownOption("symmetrical", "whether the resources stop in reverse order", "true", values=("true", "false"))
+        ]
     return []
 
 
-def _of_bundle(texts: list[str]) -> tuple[Setting, ...]:
+def _bundle_settings(texts: list[str]) -> tuple[Setting, ...]:
     parts = {**BUNDLE_OPTIONS, "meta": RESOURCE_META}
     return next((parts[text.lower()] for text in reversed(texts[2:]) if text.lower() in parts), ())
 
 
-def _of(setting: Setting, name: str = "") -> KnownOption:
+def _option_from_setting(setting: Setting, name: str = "") -> KnownOption:
     values = setting.words or _values_of_kind(setting.kind)
     return KnownOption(name or setting.name, setting.short, setting.default, values=values)
 
 
 def _parameters(session: ShellSession, texts: list[str], ask: AskAgent | None) -> list[KnownOption]:
-    """Parameters of the line's agent."""
+    """Return the parameters of the agent named in the line."""
     if len(texts) < 3:
         return []
     try:
@@ -178,7 +182,7 @@ def _values_of_kind(kind: str) -> tuple[str, ...]:
 
 
 _USUAL = {"timeout": ("20s", "30s", "60s", "120s"), "interval": ("10s", "20s", "30s", "60s")}
-"""Values that are often right where any duration can stand."""
+"""Common durations to suggest."""
 
 
 def _value_candidates(session: ShellSession, keyword: str, texts: list[str], text: str) -> list[Completion]:

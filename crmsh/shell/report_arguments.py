@@ -10,50 +10,60 @@ import msgspec
 from msgspec import Struct
 
 from cib.values.scalars import ValueFormatError
-from ipc.decoding import from_json
-from manage.ground.options import REQUIRED, Option, UsageError, help_text, parse
-from manage.history.times import parse_time
-from manage.report.request import ReportRequest
-from pengine.local_zone import zone_here
+from ipc.transport.safe_decoding import from_json
+from manage.common.option_parser import REQUIRED, Option, UsageError, help_text, parse
+from manage.history.time_formats import parse_time
+from manage.report.report_options import ReportRequest
+from pengine.local_timezone import process_zone
 
 DEFAULT_FRAME_S = 12 * 3600
 OPTIONS = (
-    Option("from", ("-f", "--from"), "begin of the time frame (12 hours ago)", REQUIRED, "TIME"),
-    Option("to", ("-t", "--to"), "its end (now)", REQUIRED, "TIME"),
-    Option("nodes", ("-n", "--nodes"), "only these nodes (all that the configuration has)", REQUIRED, "NODES"),
-    Option("single", ("-S", "--single-node"), "only this node"),
+    Option("from", ("-f", "--from"), "start of the time range (default: 12 hours ago)", REQUIRED, "TIME"),
+    Option("to", ("-t", "--to"), "end of the time range (default: now)", REQUIRED, "TIME"),
+    Option("nodes", ("-n", "--nodes"), "collect from these nodes (default: all)", REQUIRED, "NODES"),
+    Option("single", ("-S", "--single-node"), "collect from this node only"),
     Option("user", ("-u", "--user"), "log in to other nodes as this user", REQUIRED, "USER"),
-    Option("ssh", ("-X", "--ssh-options"), "further options of ssh", REQUIRED, "OPTIONS"),
-    Option("log", ("-l", "--log"), "the cluster's log, where ha.cf does not name it", REQUIRED, "FILE"),
-    Option("extra", ("-E", "--extra-log"), "a further log", REQUIRED, "FILE"),
-    Option("no-messages", ("-M", "--no-messages"), "without the system's log"),
-    Option("sanitize", ("-s", "--sanitize"), "mask secrets: always done; -s PATTERN DEST is -p PATTERN DEST"),
-    Option("pattern", ("-p", "--pattern"), "mask the values of these names too (secret_*)", REQUIRED, "PATTERN"),
-    Option("looked-for", ("-L", "--look-for"), "list lines of the logs that fit this, too", REQUIRED, "REGEX"),
-    Option("directory", ("-d", "--directory"), "leave a directory, no .tar.bz2"),
+    Option("ssh", ("-X", "--ssh-options"), "additional options for ssh", REQUIRED, "OPTIONS"),
+    Option("log", ("-l", "--log"), "path of the cluster's log file, if ha.cf does not specify one", REQUIRED, "FILE"),
+    Option("extra", ("-E", "--extra-log"), "include an additional log file", REQUIRED, "FILE"),
+    Option("no-messages", ("-M", "--no-messages"), "omit the system log"),
+    Option(
+        "sanitize",
+        ("-s", "--sanitize"),
+        "accepted for compatibility, because secrets are always masked; with a PATTERN before DEST, the same as -p",
+    ),
+    Option(
+        "pattern",
+        ("-p", "--pattern"),
+        "also mask parameters whose names match a pattern, such as secret_*",
+        REQUIRED,
+        "PATTERN",
+    ),
+    Option("looked-for", ("-L", "--look-for"), "also list log lines that match REGEX", REQUIRED, "REGEX"),
+    Option("directory", ("-d", "--directory"), "create a directory instead of a .tar.bz2 archive"),
     Option("replace", ("-Z", "--replace"), "replace DEST if it exists"),
-    Option("quick", ("-Q", "--quick"), "without the search for causes"),
-    Option("crmsh", ("--for-crmsh",), "in the form that the history of crmsh's own crm reads"),
+    Option("quick", ("-Q", "--quick"), "skip the analysis of the logs"),
+    Option("crmsh", ("--for-crmsh",), "use the format that crmsh's history commands read"),
     Option("stream", ("--stream",), ""),
     Option("no-editor", ("-D", "--no-editor"), ""),
-    Option("verbose", ("-v", "--verbose"), "say what is collected, and how long each node takes"),
+    Option("verbose", ("-v", "--verbose"), "show the progress and the time taken for each node"),
 )
 PACKED = ".tar.bz2"
 COLLECTORS = {"__slave": "COMPRESS HB_REPORT DATA:::", "__collector": "COMPRESS CRM_REPORT DATA:::"}
-"""The word by which crmsh's own report asks `crm` for a node's part (4.4, and later ones), and what it looks for."""
+"""The arguments with which crmsh (4.4, and later versions) requests a node's data, and the markers it expects."""
 _CTIME = re.compile(r"[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}")
 
 
 def read_request(arguments: list[str]) -> ReportRequest:
-    """Read the options. Raises UsageError."""
+    """Parse the arguments of `crm report`. Raise UsageError if they are invalid."""
     given = parse(OPTIONS, arguments)
     words, patterns = list(given.words), given.all("pattern")
-    if given.has("sanitize") and len(words) == 2 and words[0] == _behind("-s", arguments):
-        # The classic -s has no value; where there is one word too many, it is the pattern that some expect there.
+    if given.has("sanitize") and len(words) == 2 and words[0] == _argument_after("-s", arguments):
+        # crmsh's -s takes no value, but some callers pass a pattern after it.
         patterns.append(words.pop(0))
     if len(words) > 1:
         raise UsageError(f"one destination is expected, not {' '.join(words)}")
-    now, zone = int(time.time()), zone_here()
+    now, zone = int(time.time()), process_zone()
     try:
         until = parse_time(given.get("to"), now, zone) if given.has("to") else now
         since = parse_time(given.get("from"), now, zone) if given.has("from") else until - DEFAULT_FRAME_S
@@ -65,9 +75,9 @@ def read_request(arguments: list[str]) -> ReportRequest:
     try:
         re.compile(looked_for)
     except re.error as error:
-        raise UsageError(f"-L: '{looked_for}' is no regular expression: {error}") from None
+        raise UsageError(f"-L: invalid regular expression '{looked_for}': {error}") from None
     name = words[0] if words else time.strftime("crm-report-%Y-%m-%d-%H%M%S")
-    # So crmsh's history calls whatever `crm` there is.
+    # crmsh's history level calls the installed `crm` with this combination of options.
     is_crmsh = given.has("replace") and given.has("quick") and _CTIME.fullmatch(given.get("from")) is not None
     return ReportRequest(
         destination=os.path.expanduser(name.removesuffix(PACKED).rstrip("/")), since=since, until=until,
@@ -81,7 +91,11 @@ def read_request(arguments: list[str]) -> ReportRequest:
 
 
 class _Collection(Struct, frozen=True):
-    """What counts of all that crmsh tells a node. Source: report/core.py of crmsh."""
+    """A data collection request that the original crmsh's `crm report` sends to each node, limited to the options that
+    Pacekeeper uses.
+
+    The format is defined in crmsh's report/core.py.
+    """
 
     from_time: float
     to_time: float = 0
@@ -90,7 +104,10 @@ class _Collection(Struct, frozen=True):
 
 
 def read_collection(collector: str, words: list[str]) -> ReportRequest:
-    """Read what stands behind one of COLLECTORS. Raises UsageError."""
+    """Parse the arguments with which crmsh's `crm report` asks this node to collect its data.
+
+    Raise UsageError if they are invalid.
+    """
     text = " ".join(words)
     try:
         if collector == "__collector":
@@ -102,8 +119,10 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
             told = _Collection(*times, tuple(pairs.get("EXTRA_LOGS", "").split()), tuple(patterns))
         since, until = int(told.from_time), int(told.to_time or time.time() + 1)
     except (ValueError, OverflowError, msgspec.MsgspecError) as error:
-        raise UsageError(f"{collector} is for crmsh's own report, which names a time frame: {error}") from None
-    # crmsh names logs that a machine may have, and its own settings among them.
+        raise UsageError(
+            f"the argument {collector} is used internally by crmsh and requires a time range: {error}"
+        ) from None
+    # crmsh's list includes logs that may not exist, and its own configuration files.
     logs = tuple(name for name in told.extra_log_list if os.path.isfile(name) and not name.startswith("/etc/"))
     return ReportRequest(
         "", since, until, extra_logs=logs,
@@ -111,12 +130,12 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
     )  # fmt: skip
 
 
-def _behind(option: str, arguments: list[str]) -> str:
+def _argument_after(option: str, arguments: list[str]) -> str:
     place = arguments.index(option) + 1 if option in arguments else len(arguments)
     return arguments[place] if place < len(arguments) else ""
 
 
 def usage() -> str:
-    """The options, for the page of help."""
+    """Return the option list for the help page."""
     page = help_text("crm report", "", OPTIONS)
     return page[page.index("Options:") :]

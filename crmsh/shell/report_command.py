@@ -1,4 +1,4 @@
-"""`crm report`: collects the parts of all nodes, says what it found, and packs it."""
+"""`crm report`: collect data from all nodes, analyse it and pack it into an archive."""
 
 from __future__ import annotations
 
@@ -14,37 +14,40 @@ from pathlib import Path
 from typing import BinaryIO, Literal
 
 from cib.configuration import remote_nodes
-from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.json_documents import Files
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
-from crmsh.tools.report_node_part import NodePart
+from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
-from manage.actions.other_nodes import known_nodes
-from manage.backend import Backend, BackendError
-from manage.ground.failure import Failure
-from manage.ground.options import UsageError
-from manage.ground.working_directory import WorkingDirectory, clear_up
+from manage.actions.run_on_nodes import known_nodes
+from manage.cib_backend import Backend, BackendError
+from manage.common.option_parser import UsageError
+from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
+from manage.common.tool_error import Failure
 from manage.history.log_files import entries_between, merged
-from manage.history.source import open_source
-from manage.history.times import show_time
-from manage.report.findings import Findings
-from manage.report.for_crmsh import DESCRIPTION, adapt
-from manage.report.other_nodes import PROBLEMS, fetch, told_about
-from manage.report.request import ReportRequest
-from pengine.local_zone import zone_here
+from manage.history.log_locations import open_source
+from manage.history.time_formats import show_time
+from manage.report.crmsh_format import DESCRIPTION, adapt
+from manage.report.log_analysis import LogAnalysis
+from manage.report.remote_collection import PROBLEMS, fetch, report_progress
+from manage.report.report_options import ReportRequest
+from pengine.local_timezone import process_zone
 
 ANALYSIS = "analysis.txt"
-Tell = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
 def report(session: ShellSession, arguments: list[str]) -> None:
-    """Make a report and say where it is."""
+    """Create a report and print its path."""
     collector = arguments[0] if arguments and arguments[0] in COLLECTORS else ""
     try:
         request = read_collection(collector, arguments[1:]) if collector else read_request(arguments)
     except UsageError as error:
         raise CommandError(f"report: {error}", ("'crm report --help' lists the options",), exit_codes.USAGE) from None
+    if session.json and (collector or request.stream):
+        raise CommandError("report: --json cannot be used when the archive is written to standard output")
     if collector:
         packed = io.BytesIO()
         problems = _stream(session.backend, request, packed)
@@ -53,41 +56,44 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     if request.stream:
         _stream(session.backend, request, sys.stdout.buffer)
         return
-    made, problems = make_report(session.backend, request, session.info if request.verbose else _say_nothing)
+    made, problems = make_report(session.backend, request, session.info if request.verbose else _ignore_progress)
     for problem in problems:
         session.warning(problem)
     if request.for_crmsh and not request.analysis:
-        return  # what is said here would stand in crmsh's answer, about a file that it removes
-    session.out(str(made))
-    session.info(f"'crm history source {made}' looks into it; {ANALYSIS} in it says what was found")
+        return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
+    session.report(Files([str(made)]), str(made))
+    session.info(f"run 'crm history source {made}' to examine the report; its file {ANALYSIS} summarises the findings")
 
 
-def _say_nothing(_: str) -> None:
-    """Who reports to no person."""
+def _ignore_progress(_: str) -> None:
+    """Discard a progress message."""
 
 
-def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_nothing) -> tuple[Path, list[str]]:
-    """Return the file or directory that was made, and what is missing in it. `tell` hears of each step.
+def make_report(
+    backend: Backend, request: ReportRequest, tell: ProgressCallback = _ignore_progress
+) -> tuple[Path, list[str]]:
+    """Create a `crm report` archive.
 
-    Raises Failure.
+    Return its path and a list of the items that could not be collected. `tell` is called with progress messages. Raise
+    Failure on error.
     """
     target = Path(request.destination + ("" if request.directory else PACKED))
     if target.exists() and not request.replace:
         raise Failure(exit_codes.EXISTS, f"{target} exists: name another destination, or replace it with -Z")
     if target.is_dir() and not (target / ANALYSIS).is_file():
-        raise Failure(exit_codes.EXISTS, f"{target} is a directory that holds no report: it is not replaced")
+        raise Failure(exit_codes.EXISTS, f"{target} is a directory but not a report, so it was not replaced")
     here = os.uname().nodename
     try:
         above = target.absolute().parent
-        clear_up(above, ".crm-report-")
+        remove_abandoned(above, ".crm-report-")
         with WorkingDirectory(above, ".crm-report-") as place:
             top = place / target.name.removesuffix(PACKED)
             top.mkdir(mode=0o700)
             wanted = _nodes(backend, request, here)
             problems = []
-            tell(f"collecting what is on {', '.join(wanted)}")
+            tell(f"collecting data from {', '.join(wanted)}")
             if here in wanted:
-                with told_about(top / here, tell):
+                with report_progress(top / here, tell):
                     problems = [f"{here}: {problem}" for problem in _own_part(top, here, request, backend)]
             problems += fetch([name for name in wanted if name != here], top, request, tell)
             (top / ANALYSIS).write_text("\n".join(_analysis(top, request, problems)) + "\n", encoding="utf-8")
@@ -107,13 +113,13 @@ def _adapt(top: Path, nodes: list[str]) -> None:
 
 
 def _own_part(top: Path, name: str, request: ReportRequest, backend: Backend) -> list[str]:
-    part = NodePart(top / name, request, backend, NodeDirectories.from_environment())
+    part = NodeCollector(top / name, request, backend, NodeDirectories.from_environment())
     part.collect()
     return part.problems
 
 
 def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
-    """The nodes whose parts are wanted: those that were named, else all that the configuration has."""
+    """Return the nodes to collect from: the requested ones, or all configured nodes."""
     if request.single:
         return [here]
     if request.nodes:
@@ -128,10 +134,10 @@ def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
 
 
 def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[str]:
-    """The page that is read first."""
-    zone = zone_here()
+    """Return the lines of the report's summary, analysis.txt."""
+    zone = process_zone()
     frame = f"{show_time(request.since, zone)} to {show_time(request.until, zone)}"
-    lines = [f"What happened from {frame}", f"Made on {os.uname().nodename}", ""]
+    lines = [f"Cluster report from {frame}", f"Created on {os.uname().nodename}", ""]
     if problems:
         lines += ["Missing:", *(f"  {problem}" for problem in problems), ""]
     if not request.analysis:
@@ -140,14 +146,14 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
         nodes = open_source(str(top)).nodes
     except Failure:
         return [*lines, "There are no logs."]
-    findings = Findings(zone, request.looked_for)
+    findings = LogAnalysis(zone, request.looked_for)
     since, until = request.since, request.until
     findings.read(merged(entries_between(n.log, n.name, since, until, n.zone) for n in nodes if n.log is not None))
     return [*lines, *findings.lines(), *_differing(top, [node.name for node in nodes])]
 
 
 def _differing(top: Path, nodes: list[str]) -> list[str]:
-    """Files that should be the same on all nodes and are not."""
+    """Return a line for each file that should be identical on all nodes but differs."""
     lines = []
     for name in ("ha.cf", "haresources", "corosync.conf", "configuration.txt", "versions.txt"):
         contents = {path.read_bytes() for node in nodes if (path := top / node / name).is_file()}
@@ -157,7 +163,7 @@ def _differing(top: Path, nodes: list[str]) -> list[str]:
 
 
 def _put(top: Path, target: Path, request: ReportRequest) -> None:
-    """Put the report in its place, whole or not at all."""
+    """Move the finished report to its destination atomically."""
     if request.directory:
         if target.is_dir():
             shutil.rmtree(target)
@@ -165,7 +171,7 @@ def _put(top: Path, target: Path, request: ReportRequest) -> None:
         return
     _pack(top, target, "w:bz2")
     if request.for_crmsh and request.replace and not request.analysis:
-        # The history of crmsh 4.4 looks for the first, that of crmsh 5 for this one, and both call alike.
+        # crmsh 4.4 expects .bz2 and crmsh 5 expects .gz, and their calls are indistinguishable.
         _pack(top, target.with_suffix(".gz"), "w:gz")
 
 
@@ -178,9 +184,12 @@ def _pack(top: Path, target: Path, mode: Literal["w:bz2", "w:gz"]) -> None:
 
 
 def _stream(backend: Backend, request: ReportRequest, out: BinaryIO) -> list[str]:
-    """Write this node's part as a tar file, for the node that makes the report; returns what is missing in it."""
+    """Write this node's report files as a tar stream for the node that runs `crm report`.
+
+    Return a list of the items that could not be collected.
+    """
     here = os.uname().nodename
-    clear_up(None, "crm-report-")
+    remove_abandoned(None, "crm-report-")
     with WorkingDirectory(None, "crm-report-") as place:
         problems = _own_part(place, here, request, backend)
         (place / here / PROBLEMS).write_text("".join(f"{each}\n" for each in problems), encoding="utf-8")

@@ -1,4 +1,4 @@
-"""What can follow in commands about one value: `resource param RSC set NAME VALUE`, `set ID.NAME VALUE`."""
+"""Custom completion for commands whose arguments depend on each other, such as `resource param RSC set NAME`."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from collections.abc import Callable
 
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, descendants
-from crmsh.levels.framework import Completion, ShellSession
-from crmsh.shell.candidates import source
+from crmsh.levels.command_framework import Completion, ShellSession
+from crmsh.shell.completion_sources import source
 from crmsh.shell.object_completion import KnownOption, known_options
-from host.joining.links import networks
-from host.joining.machine import interfaces
-from manage.actions.fencing_choice import choices
+from host.joining.host_facts import interfaces
+from host.joining.interface_matching import networks
+from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import agent_types, read_metadata
 from manage.configuration.sections import RESOURCES
 
@@ -20,7 +20,7 @@ _USUAL_ATTRIBUTES = ("standby", "maintenance")
 
 
 def resource_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Completion]]:
-    """Completes RSC, verb, name and value for sets of a kind (instance_attributes, meta_attributes, utilization)."""
+    """Return a completer for `RSC VERB NAME VALUE`. `tag` is instance_attributes, meta_attributes or utilization."""
 
     def complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
         if not before:
@@ -46,13 +46,13 @@ def resource_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Co
 
 
 def _given(element: Element, tag: str) -> dict[str, str]:
-    """Names and values that are set."""
+    """Return the names and values in an element's attribute sets of type `tag`."""
     pairs = (pair for content in children(element) if content.tag == tag for pair in children(content))
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs if pair.tag == "nvpair"}
 
 
 def _known(session: ShellSession, element: Element, tag: str) -> list[KnownOption]:
-    """What can be set in a set of this kind."""
+    """Return the options that are valid in a resource's attribute sets of type `tag`."""
     if tag == "utilization":
         names = {pair.get("name", "") for e in descendants(session.copy.root) if e.tag == tag for pair in children(e)}
         return [KnownOption(name) for name in sorted(names)]
@@ -65,16 +65,16 @@ def _known(session: ShellSession, element: Element, tag: str) -> list[KnownOptio
 
 
 def secret(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes RSC, verb and parameter of `resource secret`; never a value."""
+    """Complete the resource, subcommand and parameter name of `resource secret`. Secret values are never completed."""
     if not before:
         return source(session, "primitive")
     if len(before) == 1:
-        return [Completion(verb) for verb in ("set", "stash", "unstash", "delete", "show", "check")]
+        return [Completion(verb) for verb in ("set", "store", "stash", "unstash", "delete", "show", "check")]
     return parameter(session, [before[0], "set"], text) if len(before) == 2 else []
 
 
 def node_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Completion]]:
-    """Completes NODE, verb and name for attributes or utilization of nodes."""
+    """Return a completer for `NODE VERB NAME`, for node attributes or utilization."""
 
     def complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
         if not before:
@@ -95,7 +95,7 @@ def node_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Comple
 
 
 def one_value(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes ID.NAME and ID.OPERATION.NAME of `configure set`, with the value that is there."""
+    """Complete ID.NAME and ID.OPERATION.NAME for `configure set`, showing the current values."""
     if before:
         return []
     identifier, dot, _ = text.partition(".")
@@ -128,22 +128,39 @@ node_utilization = node_value("utilization")
 
 
 def drill(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes `cluster drill`: nodes, and the options that go with those before."""
-    steps = {"--move": "for real: standby, and back", "--stop": "for real: its software", "--reset": "for real"}
-    chance = {"--random": "HOURS of random faults, in a simulator", "--seed": "one NUMBER of these again"}
+    """Complete the nodes and options of `cluster drill` that are compatible with the preceding arguments."""
+    steps = {
+        "--move": "live drill: put a node in standby",
+        "--stop": "live drill: stop the cluster on a node",
+        "--reset": "live drill: fence a node",
+    }
+    chance = {
+        "--random": "simulate HOURS of random faults",
+        "--seed": "replay the random drill simulation with seed NUMBER",
+    }
     if not chance.keys().isdisjoint(before):
-        left = {} if before[-1] in chance else chance | {"--json": "for programs"}
+        left = {} if before[-1] in chance else chance | {"--json": "JSON output"}
         return [Completion(word, about) for word, about in left.items() if word not in before]
     if before and before[-1] in steps:
         return source(session, "node")
     if before[-1:] in (["--ask"], ["--accept"]):
         return []
     if steps.keys().isdisjoint(before):
-        options = {"--pairs": "pairs of nodes, too", "--json": "for programs", **({} if before else steps | chance)}
-        options["--accept"] = "a LOSS that does not count for the exit code"
+        options = {
+            "--pairs": "also predict the loss of node pairs",
+            "--json": "JSON output",
+            **({} if before else steps | chance),
+        }
+        options["--accept"] = (
+            "do not let the predicted loss of this node, link or device affect the drill's exit status"
+        )
         nodes = source(session, "node")
     else:
-        options = {"--ask": "a command that asks a service", "--json": "for programs", "--dry-run": "only look"}
+        options = {
+            "--ask": "a command that checks a service during a live drill",
+            "--json": "JSON output",
+            "--dry-run": "only check the preconditions",
+        }
         nodes = []
     return [
         *nodes,
@@ -152,9 +169,13 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
 
 
 def fencing_parameter(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes the agent of `cluster fence-setup`, those that suit this machine first, then what it takes."""
+    """Return tab completions for `cluster fence-setup`.
+
+    For the first argument, offer fence agents, with those detected on this machine first. For later arguments, offer
+    that agent's parameters.
+    """
     if not before:
-        found = {choice.agent: choice.why for choice in choices()}
+        found = {choice.agent: choice.why for choice in suggest_agents()}
         return [Completion(agent, why) for agent, why in {**found, **dict.fromkeys(agent_types("stonith"), "")}.items()]
     metadata = read_metadata("stonith", "", before[0])
     if metadata is None or "=" in text:
@@ -171,19 +192,19 @@ def fencing_parameter(session: ShellSession, before: list[str], text: str) -> li
 
 
 def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[Completion]:
-    """Completes the options of `cluster init`, and the networks of this machine."""
+    """Return tab completions for `cluster init`: its options, or this machine's networks as option values."""
     if before and before[-1] in ("-i", "--interface"):
         return [Completion(each.device, f"{each.address}/{each.prefix}") for each in networks(list(interfaces()))]
     if before[-1:] == ["--engine"]:
-        return [Completion("heartbeat", "needs nothing else"), Completion("corosync", "for cluster filesystems")]
+        return [Completion("heartbeat", "the native stack"), Completion("corosync", "for cluster filesystems")]
     if "qdevice" in before:
         options = ("--qnetd-hostname", "--qdevice-port", "--qdevice-algo", "--qdevice-tie-breaker", "--qdevice-tls")
         return [] if before[-1] in options else [Completion(option) for option in options]
     return [
-        Completion("-y", "ask nothing"),
+        Completion("-y", "do not prompt"),
         Completion("-n", "name"),
         Completion("-i", "network"),
-        Completion("--valid"),
-        Completion("--engine", "what the nodes hear each other by"),
-        *([] if before else [Completion("qdevice", "a third machine's vote, on Corosync")]),
+        *map(Completion, ("--valid", "--if-needed", "--deadtime", "--node", "--key-file")),
+        Completion("--engine", "the cluster stack"),
+        *([] if before else [Completion("qdevice", "add a Corosync quorum device")]),
     ]

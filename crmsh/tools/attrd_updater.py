@@ -1,4 +1,4 @@
-"""`attrd_updater`: set, read and remove attributes of nodes that last until the next boot."""
+"""`attrd_updater`: set, query and delete transient node attributes."""
 
 from __future__ import annotations
 
@@ -8,41 +8,53 @@ import sys
 from cib.tree.xml import descendants
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import acting_user, is_live, open_backend
-from crmsh.tools.attribute_request import pass_over_words
-from crmsh.tools.live_elements import elements_at, literal, named_node
+from crmsh.invocation.cib_selection import acting_user, is_live, open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.crm_attribute_arguments import ignore_positional_arguments
+from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from manage.actions.nodes import Lifetime
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "attrd_updater",
-    "attributes of nodes",
+    "set, query and delete transient node attributes",
     (
-        Option("name", ("-n", "--name"), "the attribute", REQUIRED, "NAME"),
-        Option("pattern", ("-P", "--pattern"), "with -U or -D: all attributes that match", REQUIRED, "REGEX"),
+        Option("name", ("-n", "--name"), "name of the attribute", REQUIRED, "NAME"),
+        Option(
+            "pattern",
+            ("-P", "--pattern"),
+            "with -U or -D: update or delete all attributes whose names match REGEX",
+            REQUIRED,
+            "REGEX",
+        ),
         Option("update", ("-U", "--update", "-v"), "set this value", REQUIRED, "VALUE"),
-        Option("update-both", ("-B", "--update-both"), "set this value; as --update", REQUIRED, "VALUE"),
-        Option("update-delay", ("-Y", "--update-delay"), "accepted: each update says how long it waits"),
+        Option("update-both", ("-B", "--update-both"), "same as --update", REQUIRED, "VALUE"),
+        Option("update-delay", ("-Y", "--update-delay"), "ignored: pass --delay with each update"),
         Option("query", ("-Q", "--query"), "print the value"),
         Option("delete", ("-D", "--delete"), "remove the attribute"),
-        Option("refresh", ("-R", "--refresh"), "accepted: what belongs into the CIB is there already"),
-        Option("delay", ("-d", "--delay"), "let it count when no node has changed it for so long", REQUIRED, "TIME"),
-        Option("set", ("-s", "--set"), "the set to write to", REQUIRED, "ID"),
-        Option("node", ("-N", "--node"), "the node (default: this one)", REQUIRED, "NODE"),
-        Option("all", ("-A", "--all"), "print the value of every node"),
-        Option("lifetime", ("-l", "--lifetime"), "reboot or forever", REQUIRED, "WHEN"),
+        Option("refresh", ("-R", "--refresh"), "ignored: the CIB is already up to date"),
         Option(
-            "private", ("-p", "--private"), "keep a new attribute out of the CIB: it moves nothing, and counts at once"
+            "delay",
+            ("-d", "--delay"),
+            "delay the write to the CIB until the attribute's value has not changed for TIME",
+            REQUIRED,
+            "TIME",
         ),
-        Option("wait", ("-W", "--wait"), "accepted: an update is in force when the tool ends", REQUIRED, "WHERE"),
+        Option("set", ("-s", "--set"), "the attribute set to write to", REQUIRED, "ID"),
+        Option("node", ("-N", "--node"), "the node (default: this one)", REQUIRED, "NODE"),
+        Option("all", ("-A", "--all"), "print the attribute's value on every node"),
+        Option("lifetime", ("-l", "--lifetime"), "lifetime: reboot or forever", REQUIRED, "WHEN"),
+        Option(
+            "private", ("-p", "--private"), "keep a new attribute out of the CIB, so that it does not affect placement"
+        ),
+        Option("wait", ("-W", "--wait"), "ignored: the tool always waits for the update", REQUIRED, "WHERE"),
         Option("utilization", ("-z", "--utilization"), ""),
-        Option("quiet", ("-q", "--quiet"), "print no answer besides a value"),
-        Option("section", ("-S",), "accepted, with a word or without: attributes are in the status"),
+        Option("quiet", ("-q", "--quiet"), "print the value only"),
+        Option("section", ("-S",), "accepted for compatibility and ignored; a section name after -S is also ignored"),
     ),
     words=True,
-    refused={"utilization": "capacities are permanent: use 'crm_attribute --utilization'"},
+    refused={"utilization": "utilization attributes are permanent: use 'crm_attribute --utilization'"},
 )
 NO_SUCH, UNSAFE = 105, 107
 WAITS = ("no", "local", "cluster")
@@ -50,7 +62,7 @@ _COMMANDS = ("query", "update", "update-both", "delete")
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
@@ -60,7 +72,7 @@ def _answer(call: ToolCall) -> int:
         raise UsageError(f"Invalid value '{given.get('wait')}' for --wait, expected {', '.join(WAITS)}")
     if given.get("lifetime", "reboot") not in ("reboot", "forever"):
         raise UsageError(f"Invalid value '{given.get('lifetime')}' for --lifetime, expected reboot or forever")
-    # The last one counts: fence agents give -Q before -U.
+    # The last command wins: fence agents pass -Q before -U.
     command = next((key for key, _ in reversed(given.given) if key in _COMMANDS), "query")
     changes = command != "query"
     if (given.has("refresh") or given.has("update-delay")) and not changes and not given.has("query"):
@@ -70,10 +82,10 @@ def _answer(call: ToolCall) -> int:
     if given.has("pattern") and not changes:
         raise UsageError("--pattern works with -U, -B and -D; a query needs --name")
     if changes and not is_live():
-        text = "this would change the running cluster, but CIB_file or CIB_shadow names a copy"
-        raise Failure(UNSAFE, f"{text}: 'crm_attribute -l reboot' changes that")
+        text = "this would change the running cluster, but CIB_file or CIB_shadow selects an offline copy of the CIB"
+        raise Failure(UNSAFE, f"{text}: use 'crm_attribute -l reboot' to change the copy")
     with Client.connect(user=acting_user()) as client:
-        pass_over_words(call, given.words[1 if given.has("section") else 0 :], open_backend)
+        ignore_positional_arguments(call, given.words[1 if given.has("section") else 0 :], open_backend)
         if not changes:
             return _query(call, client)
         value = None if command == "delete" else given.get(command)
@@ -101,24 +113,26 @@ def _delay_ms(text: str) -> int:
         raise UsageError(f"Invalid value '{text}' for --delay, expected a time like 5s") from None
 
 
-def _this(call: ToolCall, client: Client) -> str:
-    """The name of the node that is meant. Raises Failure."""
+def _target_node(call: ToolCall, client: Client) -> str:
+    """Return the name of the target node, by default the local node. Raise Failure if it is unknown."""
     node = call.given.get("node")
     return named_node(client, node) if node else client.state().node
 
 
 def _states(node: str) -> str:
-    """The XPath of a node's state; without a node, of all."""
+    """Return the XPath of a node's `node_state`, or of all of them if `node` is empty."""
     return "/cib/status/node_state" + (f"[@uname={literal(node)} or @id={literal(node)}]" if node else "")
 
 
 def _matching(call: ToolCall, client: Client) -> list[str]:
-    """The attributes of the node whose names match the pattern. Raises UsageError, Failure."""
+    """Return the node's attribute names that match --pattern. Raise UsageError or Failure if none can be matched."""
     try:
         pattern = re.compile(call.given.get("pattern"))
     except re.error as error:
-        raise UsageError(f"--pattern '{call.given.get('pattern')}' is no regular expression: {error}") from None
-    node = _this(call, client)
+        raise UsageError(
+            f"--pattern '{call.given.get('pattern')}' is not a valid regular expression: {error}"
+        ) from None
+    node = _target_node(call, client)
     known = client.attributes_in_memory(node)
     names = [name for _, name, _ in (*known.values, *known.waiting)]
     pairs = elements_at(client, f"{_states(node)}/transient_attributes/instance_attributes/nvpair", "nvpair")
@@ -131,21 +145,25 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
 
 def _query(call: ToolCall, client: Client) -> int:
     name = call.given.get("name")
-    node = "" if call.given.has("all") else _this(call, client)
+    node = "" if call.given.has("all") else _target_node(call, client)
     values = _values(client, node, name)
     if node and not values and _values(client, "", name):
-        values = {node: ""}  # agents take a failure for one of the cluster, and an empty value for none
+        values = {node: ""}  # agents treat an error as a cluster failure, and an empty value as unset
     if not values:
         raise Failure(NO_SUCH, f"Could not query value of {name}: attribute does not exist")
     for host, value in values.items():
         if call.as_xml:
             call.root.add("attribute", name=name, value=value, host=host)
-        call.say(f"{value}\n" if call.given.has("quiet") else f'name="{name}" host="{host}" value="{value}"\n')
+        call.print_text(f"{value}\n" if call.given.has("quiet") else f'name="{name}" host="{host}" value="{value}"\n')
     return 0
 
 
 def _values(client: Client, node: str, name: str) -> dict[str, str]:
-    """The latest values of an attribute by node, also those that wait; empty where it was deleted."""
+    """Return a node attribute's latest value on each node, including updates that dampening has not yet let into the
+    CIB.
+
+    A deleted value is returned as "".
+    """
     known = client.attributes_in_memory(node, name)
     values = {host: value for host, _, value in (*known.waiting, *known.values)}
     if not node or not values:
@@ -154,7 +172,7 @@ def _values(client: Client, node: str, name: str) -> dict[str, str]:
 
 
 def _in_status(client: Client, node: str, name: str) -> dict[str, str]:
-    """The values of an attribute that the CIB has, by node."""
+    """Return an attribute's value on each node, as stored in the CIB."""
     pair = f"transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
     return {
         state.get("uname", ""): found.get("value", "")

@@ -6,8 +6,8 @@ import sys
 
 from msgspec.structs import replace
 
-from cib.access.lists import EXEMPT, Subject
-from cib.catalogue.objects import section_of
+from cib.access.acls import EXEMPT, Subject
+from cib.catalogue.object_kinds import section_of
 from cib.document import Document
 from cib.editing.transaction import read_transaction
 from cib.errors import CibError
@@ -15,20 +15,20 @@ from cib.requests import OperationName, Request
 from cib.tree.digest import on_disk_digest
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import MalformedXml, add_element, children, descendants, new_element, parse_xml, tag_of, to_text
-from cib.typed.initial import empty_document
+from cib.typed_views.empty_cib import empty_document
 from cib.values.section_names import CONFIGURATION_SECTIONS, SECTIONS
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
-from crmsh.caller.opening import open_backend
-from crmsh.tools import membership_words
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
+from crmsh.tools import legacy_node_state
 from ipc import exit_codes
-from ipc.accounts import groups_of
-from manage.access_view import FORMS, show_access
-from manage.backend import Backend, query_node
-from manage.ground.durations import seconds
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import BackendError, Failure
-from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
-from manage.ground.packing import read_file
+from ipc.access.user_groups import groups_of
+from manage.acl_view import FORMS, show_access
+from manage.cib_backend import Backend, query_node
+from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.durations import seconds
+from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.common.tool_error import BackendError, Failure
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(
@@ -36,50 +36,56 @@ TOOL = Tool(
     "read and change the CIB",
     (
         Option("query", ("-Q", "--query"), "print the CIB or a part of it", section=_C),
-        Option("upgrade", ("-u", "--upgrade"), "bring it to the newest schema", section=_C),
-        Option("erase", ("-E", "--erase"), "empty it", section=_C),
+        Option("upgrade", ("-u", "--upgrade"), "upgrade the CIB to the newest schema", section=_C),
+        Option("erase", ("-E", "--erase"), "erase the whole CIB", section=_C),
         Option("bump", ("-B", "--bump"), "increase epoch by one", section=_C),
         Option("create", ("-C", "--create"), "add an object", section=_C),
-        Option("modify", ("-M", "--modify"), "merge an object", section=_C),
-        Option("patch", ("-P", "--patch"), "apply a difference", section=_C),
-        Option("replace", ("-R", "--replace"), "put an object in the place of the old", section=_C),
+        Option("modify", ("-M", "--modify"), "merge attributes and children into an object", section=_C),
+        Option("patch", ("-P", "--patch"), "apply an XML patch", section=_C),
+        Option("replace", ("-R", "--replace"), "replace an object", section=_C),
         Option("delete", ("-D", "--delete"), "remove an object", section=_C),
-        Option("delete-all", ("-d", "--delete-all"), "remove all that the XPath matches", section=_C),
-        Option("commit-transaction", ("--commit-transaction",), "carry out several commands, all or none", section=_C),
+        Option("delete-all", ("-d", "--delete-all"), "remove all objects that match --xpath", section=_C),
+        Option("commit-transaction", ("--commit-transaction",), "apply several commands atomically", section=_C),
         Option("empty", ("-a", "--empty"), "print an empty CIB", OPTIONAL, "SCHEMA", section=_C),
-        Option("md5-sum", ("-5", "--md5-sum"), "print the on-disk digest of the input", section=_C),
-        Option("md5-sum-versioned", ("-6", "--md5-sum-versioned"), "print its digest as patches carry it", section=_C),
+        Option("md5-sum", ("-5", "--md5-sum"), "print the digest of the input XML, as computed for a CIB on disk",
+               section=_C),
+        Option("md5-sum-versioned", ("-6",
+               "--md5-sum-versioned"), "print the digest of the input XML, as computed for a CIB patch",
+               section=_C),
         Option("xml-file", ("-x", "--xml-file"), "input from FILE", REQUIRED, "FILE", section=_D),
         Option("xml-text", ("-X", "--xml-text"), "input from TEXT", REQUIRED, "TEXT", section=_D),
         Option("xml-pipe", ("-p", "--xml-pipe"), "input from standard input", section=_D),
-        Option("force", ("-f", "--force"), "do what is dangerous", section=_A),
-        Option("timeout", ("-t", "--timeout"), "how long to wait for the cluster (a bare number: seconds)", REQUIRED,
+        Option("force", ("-f", "--force"), "confirm a dangerous command, or write without quorum", section=_A),
+        Option("timeout", ("-t", "--timeout"), "how long to wait for the cluster (default unit: seconds)", REQUIRED,
                "TIME", section=_A),
-        Option("scope", ("-o", "--scope"), "work on this section", REQUIRED, "SECTION", section=_A),
-        Option("xpath", ("-A", "--xpath"), "work on what this matches", REQUIRED, "XPATH", section=_A),
-        Option("score", ("--score",), "accepted: value++ and value+=N always add", section=_A),
-        Option("allow-create", ("-c", "--allow-create"), "modify: add what is not there", section=_A),
+        Option("scope", ("-o", "--scope"), "limit the command to a CIB section", REQUIRED, "SECTION", section=_A),
+        Option("xpath", ("-A", "--xpath"), "select elements by XPath", REQUIRED, "XPATH", section=_A),
+        Option("score", ("--score",), "ignored: value++ and value+=N always add", section=_A),
+        Option("allow-create", ("-c", "--allow-create"), "with --modify: create the object if it is missing",
+               section=_A),
         Option("no-children", ("-n", "--no-children"), "print elements without their children", section=_A),
-        Option("node-path", ("-e", "--node-path"), "print the paths of the matches", section=_A),
-        Option("local", ("-l", "--local"), "accepted: queries are always answered by this node", section=_A),
-        Option("sync-call", ("-s", "--sync-call"), "accepted: the tool always waits for the outcome", section=_A),
-        Option("user", ("-U", "--user"), "work as this user, for whom access lists hold", REQUIRED, "USER", section=_A),
+        Option("node-path", ("-e", "--node-path"), "print the paths of the elements that match the XPath", section=_A),
+        Option("local", ("-l", "--local"), "ignored: queries already use this node's copy of the CIB", section=_A),
+        Option("sync-call", ("-s", "--sync-call"), "ignored: the tool always waits for the result", section=_A),
+        Option("user", ("-U", "--user"), "run with the ACL permissions of USER", REQUIRED, "USER", section=_A),
         Option("show-access", ("-S", "--show-access"),
-               "query: mark what USER may read and write; text, color, namespace, or auto (color on a terminal)",
-               OPTIONAL, "FORM", section=_A),
-        Option("node", ("-N", "--node", "-h", "--host"), "query: ask this node for what its CIB says", REQUIRED, "NODE",
+               "with --query and --user: show what the user may read and write; FORM is text, color, "
+"namespace or auto", OPTIONAL,
+               "FORM", section=_A),
+        Option("node", ("-N", "--node", "-h", "--host"), "with --query: read the CIB replica of NODE", REQUIRED, "NODE",
                section=_A),
     ),
     usage="[command] [options] [data]",
     words=True,
     notes="""
-A transaction (cib_callopt adds up: 2 the section is an XPath, 4 all matches, 8 create what is missing, 2048 value++):
+Example input for --commit-transaction:
   <cib_transaction>
     <cib_command cib_op="cib_create" cib_section="resources">
       <cib_calldata><primitive id="db" class="ocf" provider="heartbeat" type="pgsql"/></cib_calldata>
     </cib_command>
     <cib_command cib_op="cib_delete" cib_section="//rsc_location[@rsc='old']" cib_callopt="6"/>
   </cib_transaction>
+cib_callopt is a sum of flags: 2 (cib_section is an XPath), 4 (all matches), 8 (create if missing), 2048 (value++).
 """,
     is_private=True,
 )  # fmt: skip
@@ -89,7 +95,7 @@ _DANGEROUS = "The supplied command is considered dangerous. To prevent accidenta
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
@@ -97,7 +103,7 @@ def _answer(call: ToolCall) -> int:
     try:
         result = _run(call.given)
     except BackendError as error:
-        # A request that makes no sense is no fault of the program, whatever the code is called.
+        # An invalid request has the exit code of a software error, but must not be described as one.
         what = _REASONS.get(error.rc) or exit_codes.text_of(error.rc)
         if error.rc == exit_codes.EXISTS:
             call.write(_failed_update(call.given))
@@ -118,7 +124,10 @@ _REASONS = {
 
 
 def _failed_update(given: Parsed) -> str:
-    """What could not be created, in the form in which programs look for it."""
+    """Return the `<failed>` XML that Pacemaker's cibadmin prints when asked to create an object that already exists.
+
+    Other programs parse this output.
+    """
     thing = parse_xml(_input(given, "create"))
     failed = new_element("failed", {})
     attributes = {"object-type": tag_of(thing), "operation": "cib_create", "reason": _REASONS[exit_codes.EXISTS]}
@@ -139,7 +148,7 @@ def _run(given: Parsed) -> str:
     if command == "empty":
         return _empty(given.get("empty") or next(iter(given.words), ""))
     if given.words:
-        raise UsageError(f"non-option words: {' '.join(given.words)}")
+        raise UsageError(f"unexpected arguments: {' '.join(given.words)}")
     if command in ("md5-sum", "md5-sum-versioned"):
         return _digest(given, command)
     if command in ("erase", "delete-all") and not given.has("force"):
@@ -147,7 +156,7 @@ def _run(given: Parsed) -> str:
     if command == "upgrade" and not given.has("force"):
         raise Failure(exit_codes.UNSAFE, _DANGEROUS)
     if given.has("node") and command != "query":
-        raise UsageError(f"--node goes with --query: --{command} changes the CIB of all nodes")
+        raise UsageError(f"--node can be used only with --query: --{command} changes the CIB of all nodes")
     timeout_s = seconds(given.get("timeout"), "--timeout") if given.has("timeout") else 0
     if given.has("show-access"):
         return _access(command, given, _backend(timeout_s, None))
@@ -159,18 +168,21 @@ def _run(given: Parsed) -> str:
 
 
 def _access(command: str, given: Parsed, backend: Backend) -> str:
-    """What a user may do, shown on the document as this tool's own user sees it."""
+    """Return the CIB with annotations that show what the user named by --user may read or write.
+
+    Only the parts that the caller may read are included.
+    """
     user, form = given.get("user"), given.get("show-access") or "auto"
     if command != "query":
-        raise UsageError(f"--show-access goes with --query, not with --{command}")
+        raise UsageError(f"--show-access can be used only with --query, not with --{command}")
     if form not in (*FORMS, "auto"):
         raise UsageError(f"Invalid value '{form}' for --show-access, expected {', '.join((*FORMS, 'auto'))}")
     if form == "auto":
         form = "color" if sys.stdout.isatty() else "text"
     if not user:
-        raise UsageError("--show-access needs to know for whom: --user USER")
+        raise UsageError("--show-access requires --user USER")
     if user in EXEMPT:
-        raise Failure(exit_codes.CONFIG, f"no access list holds for {user}, who may read and write everything")
+        raise Failure(exit_codes.CONFIG, f"ACLs do not apply to {user}, who can read and write everything")
     request = Request("query", section=_scope(given), xpath=given.get("xpath"), no_children=given.has("no-children"))
     try:
         document = Document.from_bytes(backend.read(), "the CIB")
@@ -181,19 +193,19 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
 
 def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> str:
     backend, request = _backend(timeout_s, user), _request(command, given)
-    if command == "query" and backend.live and membership_words.is_about_words(request):
-        return _listed(_searched(backend, request), given, live=True)
+    if command == "query" and backend.live and legacy_node_state.needs_conversion(request):
+        return _format_result(_searched(backend, request), given, live=True)
     results = backend.apply([request], force=given.has("force"))
     if command == "upgrade" and results:
         sys.stderr.write(results[0].decode())
     if command != "query" or not results:
         return ""
-    return _listed(results[0], given, live=backend.live)
+    return _format_result(results[0], given, live=backend.live)
 
 
 def _searched(backend: Backend, request: Request) -> bytes:
     try:
-        return membership_words.search(backend.read(), request)
+        return legacy_node_state.search(backend.read(), request)
     except CibError as error:
         raise BackendError(error.rc, error.text, error.details) from None
 
@@ -212,7 +224,8 @@ def _request(command: str, given: Parsed) -> Request:
     if not section and xml and operation in _PLACED:
         section = _section_of(xml)
         if operation == "delete" and section in CONFIGURATION_SECTIONS and _is_bare(xml, section):
-            section = "configuration"  # within itself, a section stands for the children that it names
+            # Delete the section itself. Within its own scope, the request would delete only the listed children.
+            section = "configuration"
     return Request(
         operation,
         section=section,
@@ -231,15 +244,15 @@ _OPERATIONS: dict[str, OperationName] = {
     "patch": "patch", "replace": "replace", "delete": "delete",
 }  # fmt: skip
 _PLACED = ("create", "modify", "replace", "delete")
-"""Operations whose object tells by its name in which section it belongs."""
+"""Operations for which the section can be inferred from the object's tag."""
 
 
 def _ask_node(given: Parsed, backend: Backend) -> str:
-    return _listed(query_node(backend, given.get("node"), _request("query", given)), given, live=True)
+    return _format_result(query_node(backend, given.get("node"), _request("query", given)), given, live=True)
 
 
 def _commit(given: Parsed, backend: Backend) -> str:
-    """Carry out a transaction."""
+    """Apply a transaction atomically."""
     try:
         requests = read_transaction(_input(given, "commit-transaction"))
     except CibError as error:
@@ -247,20 +260,23 @@ def _commit(given: Parsed, backend: Backend) -> str:
     if any(request.op in ("erase", "upgrade") for request in requests) and not given.has("force"):
         raise Failure(exit_codes.UNSAFE, _DANGEROUS)
     if requests:
-        told = backend.apply([_placed(request) for request in requests], force=given.has("force"))
+        told = backend.apply([_with_section(request) for request in requests], force=given.has("force"))
         sys.stderr.write(b"".join(told).decode())
     return ""
 
 
-def _placed(request: Request) -> Request:
-    """The request with the section where its object belongs, if it names none."""
+def _with_section(request: Request) -> Request:
+    """Return a CIB request with its target section filled in.
+
+    If the request names no section, infer one from the XML object that it contains.
+    """
     if request.section or not request.xml or request.op not in _PLACED:
         return request
     return replace(request, section=_section_of(request.xml))
 
 
 def _scope(given: Parsed) -> str:
-    """The section that is meant. Raises Failure for one that does not exist."""
+    """Return the --scope section. Raise Failure if there is no such section."""
     name = given.get("scope")
     if name and name not in ("cib", "all") and name not in SECTIONS:
         near = did_you_mean(name, sorted(SECTIONS)) or f"; sections: {', '.join(sorted(SECTIONS))}"
@@ -268,18 +284,22 @@ def _scope(given: Parsed) -> str:
     return name
 
 
-def _listed(found: bytes, given: Parsed, *, live: bool) -> str:
-    """The answer to a query, for people; a cluster's has the words of `membership_words`, a file's is as it is."""
+def _format_result(found: bytes, given: Parsed, *, live: bool) -> str:
+    """Format a query result for output.
+
+    For the live CIB, the `in_ccm` and `crmd` timestamps are converted to the legacy values, such as `true` and
+    `online`.
+    """
     answer = parse_xml(found)
     if given.has("node-path"):
         return "".join(f"{path.get('id')}\n" for path in descendants(answer) if path.tag == "xpath-query-path")
     if live:
-        membership_words.put_words(answer)
+        legacy_node_state.convert_timestamps(answer)
     return to_text(answer)
 
 
 def _section_of(xml: bytes) -> str:
-    """Where an object belongs that is given without a scope."""
+    """Return the CIB section in which an XML object belongs."""
     try:
         tag = tag_of(parse_xml(xml))
     except MalformedXml as error:
@@ -303,7 +323,10 @@ def _input(given: Parsed, command: str) -> bytes:
 
 
 def _standard_input(given: Parsed) -> bytes:
-    """It can be read once only, though a refused object is shown again: so it is kept with what this call was given."""
+    """Read standard input once and return its contents.
+
+    The result is cached, because the input is needed again for the error output if the cluster rejects it.
+    """
     if given.standard_input is None:
         given.standard_input = standard_input()
     return given.standard_input
@@ -311,7 +334,7 @@ def _standard_input(given: Parsed) -> bytes:
 
 def _empty(schema: str) -> str:
     document = empty_document()
-    # It is there to be given to a cluster, whose own first document has epoch 0.
+    # Start above epoch 0, so that this CIB can replace a new cluster's initial one.
     document.root.set("epoch", "1")
     if schema:
         if schema not in schema_names():

@@ -1,8 +1,6 @@
-"""`cl_status`: what the classic Heartbeat said of itself, in its words and with its exit codes.
+"""`cl_status`: Heartbeat's status tool, with its original output and exit codes.
 
-Monitoring calls it often, so it loads little.
-
-Source: the manual page cl_status(1), and the answers of Heartbeat 3.0.6.
+Monitoring calls this tool often, so it imports little. Source: cl_status(1) and the output of Heartbeat 3.0.6.
 """
 
 from __future__ import annotations
@@ -12,53 +10,58 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.messaging import ask_heartbeat
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
-from heartbeat.config.ha_cf_directives import OF_THE_RING
+from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.messages import Status
-from host.corosync.here import read_root
+from host.corosync.local_corosync import read_root
 from host.corosync.node_list import listed
-from ipc.directories import NodeDirectories
-from ipc.on_demand import on_demand
-from ipc.problems import lines_of
+from ipc.files.node_directories import NodeDirectories
+from ipc.lazy_import import on_demand
+from ipc.text.config_file_errors import lines_of
 from ipc.version import VERSION
-from manage.ground.failure import Failure
-from manage.ground.options import Option
+from manage.common.option_parser import Option
+from manage.common.tool_error import Failure
 
 if TYPE_CHECKING:
-    from crmsh.tools import hb_moves
+    from crmsh.tools import hb_standby_takeover
 else:
-    hb_moves = on_demand("crmsh.tools.hb_moves")
+    hb_standby_takeover = on_demand("crmsh.tools.hb_standby_takeover")
 
 OK, NO, WRONG, UNKNOWN = 0, 1, 11, 13
-"""Exit codes: the answer is no, dead or offline; a wrong name or sub-command; a link that is not there."""
+"""Exit codes: success; no, dead or offline; invalid name or sub-command; unknown link."""
 _WEIGHT = "100"
-"""What Heartbeat says where no weight is given; here all votes count the same."""
+"""Heartbeat's default node weight. In Pacekeeper all votes are equal."""
 _PROCESSES = ("crmd", "lrmd")
 _SUBCOMMANDS = """
 Sub-commands:
-  hbstatus                      whether heartbeat runs on this machine
-  listnodes [-p|-n]             the nodes
-  nodetype NODE                 normal or ping
-  nodestatus NODE               active, up, dead or ping
-  nodeweight NODE               what its vote counts
-  nodesite NODE                 empty: there are no sites
-  listhblinks NODE              the links on which heartbeats are sent
-  hblinkstatus NODE LINK        up or dead
-  clientstatus NODE CLIENT      online or offline
-  rscstatus                     which resources are here: all, local, foreign or none
-  hbparameter -p NAME           a value of ha.cf; also called parameter
-
-Exit codes: 0; 1 for 'no', 'dead' and 'offline', and where heartbeat does not run; 11 for a wrong name.
+  hbstatus                      print whether heartbeat is running on this machine
+  listnodes [-p|-n]             list the nodes
+  nodetype NODE                 print normal or ping
+  nodestatus NODE               print active, up, dead or ping
+  nodeweight NODE               print the node's weight (always 100)
+  nodesite NODE                 print an empty line; sites are not supported
+  listhblinks NODE              list the heartbeat links to the node
+  hblinkstatus NODE LINK        print up or dead
+  clientstatus NODE CLIENT      print online or offline
+  rscstatus                     print which resources run on this node: all, local, foreign or none
+  hbparameter -p NAME           print the value of an ha.cf directive (alias: parameter)
+The exit status is 1 for 'dead' or 'offline', or if heartbeat is not running, and 11 for an invalid name.
 """
 TOOL = Tool(
     "cl_status",
-    "the state of heartbeat, its nodes and links",
+    "show the status of heartbeat, its nodes and links",
     (
-        Option("readable", ("-m",), "whole sentences, for people"),
-        Option("details", ("-v",), "with hbstatus, listnodes and listhblinks: the state as well"),
-        Option("ping", ("-p",), "with listnodes: ping nodes only; with hbparameter: the name follows"),
+        Option("readable", ("-m",), "print human-readable sentences"),
+        Option(
+            "details", ("-v",), "with hbstatus, listnodes and listhblinks: also print the state of each node or link"
+        ),
+        Option(
+            "ping",
+            ("-p",),
+            "with listnodes: list only ping nodes; with hbparameter: -p NAME selects the parameter to print",
+        ),
         Option("normal", ("-n",), "with listnodes: normal nodes only"),
     ),
     usage="SUB-COMMAND [options] [NAME ...]",
@@ -75,24 +78,24 @@ def main(argv: list[str] | None = None) -> int:
 
 
 class HeartbeatFacts:
-    """What ha.cf and the running heartbeat say."""
+    """The ha.cf configuration together with the running daemon's status."""
 
     def __init__(self, config: HaConfig, status: Status) -> None:
         self.config, self.status = config, status
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """Normal nodes, then ping nodes."""
+        """The names of the cluster nodes, followed by those of the ping nodes."""
         return (*self.config.nodes, *self.config.ping)
 
     def kind(self, node: str) -> str:
-        """Raises Failure for a node that is none."""
+        """Return "normal" or "ping". Raise Failure for an unknown node."""
         if node not in self.nodes:
-            raise Failure(WRONG, f"'{node}' is no node: expected one of {', '.join(self.nodes)}")
+            raise Failure(WRONG, f"unknown node '{node}': expected one of {', '.join(self.nodes)}")
         return "ping" if node in self.config.ping else "normal"
 
     def state(self, node: str) -> str:
-        """In the words of Heartbeat."""
+        """Return a node's state in Heartbeat's terms: active, up, dead or ping."""
         if self.kind(node) == "ping":
             return "ping"
         if self.status.view is not None and node in self.status.view.names:
@@ -100,7 +103,7 @@ class HeartbeatFacts:
         return "up" if any(node in link.peers_heard for link in self.status.links) else "dead"
 
     def links(self, node: str) -> dict[str, str]:
-        """The state of each link, by its interface; that to a ping node is called as the node."""
+        """Return the state of each link to a node, keyed by interface. A ping link is named after its ping node."""
         is_ping = self.kind(node) == "ping"
         found: dict[str, str] = {}
         for link in self.status.links:
@@ -118,12 +121,12 @@ def _answer(call: ToolCall) -> int:
         return _is_running(call)
     if subcommand == "rscstatus":
         return _resources(call)
-    if subcommand not in _ANSWERS:
-        raise Failure(WRONG, f"'{subcommand}' is no sub-command: see cl_status --help")
-    count, answer = _ANSWERS[subcommand]
+    if subcommand not in _HANDLERS:
+        raise Failure(WRONG, f"unknown sub-command '{subcommand}': see cl_status --help")
+    count, answer = _HANDLERS[subcommand]
     if len(words) < count:
         raise Failure(
-            WRONG, f"{subcommand}: {count} name{'s are' if count > 1 else ' is'} wanted: see cl_status --help"
+            WRONG, f"{subcommand}: {count} name{'s are' if count > 1 else ' is'} required: see cl_status --help"
         )
     return answer(call, _cluster(), words)
 
@@ -131,11 +134,11 @@ def _answer(call: ToolCall) -> int:
 def _cluster() -> HeartbeatFacts:
     status = ask_heartbeat(NO)
     if status is None:
-        raise Failure(NO, "heartbeat does not run on this machine, or does not answer")
+        raise Failure(NO, "heartbeat is not running on this machine, or does not respond")
     path = NodeDirectories.from_environment().config / "ha.cf"
     config = read_ha_cf(path, status.node).config
     if config is None:
-        raise Failure(NO, f"{path} can't be used: 'heartbeat check' says why")
+        raise Failure(NO, f"{path} is invalid: run 'heartbeat check' for details")
     if config.engine == "corosync":
         config = replace(config, nodes=tuple(node.name for node in listed(read_root())))
     return HeartbeatFacts(config, status)
@@ -143,15 +146,15 @@ def _cluster() -> HeartbeatFacts:
 
 def _is_running(call: ToolCall) -> int:
     is_running = ask_heartbeat(NO) is not None
-    call.say(f"Heartbeat is {'running' if is_running else 'stopped'} on this machine.\n")
+    call.print_text(f"Heartbeat is {'running' if is_running else 'stopped'} on this machine.\n")
     if is_running and call.given.has("details"):
         return _list_nodes(call, _cluster(), [])
     return OK if is_running else NO
 
 
 def _resources(call: ToolCall) -> int:
-    share = hb_moves.share_held()  # which needs all that reads a CIB
-    call.say(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
+    share = hb_standby_takeover.share_held()  # loaded on demand, because it imports the CIB code
+    call.print_text(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
     return OK
 
 
@@ -162,18 +165,18 @@ def _list_nodes(call: ToolCall, cluster: HeartbeatFacts, _words: Sequence[str]) 
         if kind not in wanted:
             continue
         if call.given.has("details"):
-            call.say(f"\n{node}\t{cluster.state(node)}\t(nodetype: {kind})\n")
+            call.print_text(f"\n{node}\t{cluster.state(node)}\t(nodetype: {kind})\n")
             _list_links(call, cluster, [node])
         else:
-            call.say(f"{node}\n")
+            call.print_text(f"{node}\n")
     return OK
 
 
 def _list_links(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     if words[0] not in cluster.nodes:
-        raise Failure(UNKNOWN, f"'{words[0]}' is no node: expected one of {', '.join(cluster.nodes)}")
+        raise Failure(UNKNOWN, f"unknown node '{words[0]}': expected one of {', '.join(cluster.nodes)}")
     for name, state in cluster.links(words[0]).items():
-        call.say(f"\t{name}\t{state}\n" if call.given.has("details") else f"\t{name}\n")
+        call.print_text(f"\t{name}\t{state}\n" if call.given.has("details") else f"\t{name}\n")
     return OK
 
 
@@ -181,39 +184,43 @@ def _link(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     node, link = words[:2]
     links = cluster.links(node)
     if link not in links:
-        raise Failure(UNKNOWN, f"'{link}' is no link to {node}: expected {' or '.join(links)}")
-    return _say(call, links[link], f"the link {link} to {node} is")
+        raise Failure(UNKNOWN, f"'{link}' is not a link to {node}: expected {' or '.join(links)}")
+    return _print_result(call, links[link], f"the link {link} to {node} is")
 
 
 def _node_type(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    return _say(call, cluster.kind(words[0]), f"{words[0]} is of type")
+    return _print_result(call, cluster.kind(words[0]), f"{words[0]} is of type")
 
 
 def _node_state(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    return _say(call, cluster.state(words[0]), f"{words[0]} is")
+    return _print_result(call, cluster.state(words[0]), f"{words[0]} is")
 
 
 def _node_weight(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     cluster.kind(words[0])
-    return _say(call, _WEIGHT, f"{words[0]} has the weight")
+    return _print_result(call, _WEIGHT, f"{words[0]} has the weight")
 
 
 def _node_site(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     cluster.kind(words[0])
-    return _say(call, "", f"{words[0]} has no site")
+    return _print_result(call, "", f"{words[0]} has no site")
 
 
 def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    """Of this node's processes heartbeat knows the state; a node in the view has both."""
+    """Print whether a Heartbeat client daemon is online on a node.
+
+    Only the local node's daemons are actually checked. On any other active node, crmd and lrmd are assumed to be
+    running.
+    """
     node, client = words[:2]
     is_online = client in _PROCESSES and cluster.state(node) == "active"
     if node == cluster.status.node:
-        is_online = dict(cluster.status.processes).get(client, "").startswith("attached")
-    return _say(call, "online" if is_online else "offline", f"{client} on {node} is")
+        is_online = dict(cluster.status.processes).get(client, "").startswith("running (")
+    return _print_result(call, "online" if is_online else "offline", f"{client} on {node} is")
 
 
 def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    """As it stands in ha.cf, else what is in force without it."""
+    """Print the value of an ha.cf directive, or its default."""
     name = words[0]
     config = cluster.config
     known = {
@@ -225,25 +232,25 @@ def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
     with open(NodeDirectories.from_environment().config / "ha.cf", encoding="utf-8", errors="replace") as file:
         for line in lines_of(file.read()):
             directive, _, value = line.partition("#")[0].strip().partition(" ")
-            if directive not in ("node", "stonith", "stonith_host"):  # of which there are many, and some are secret
+            if directive not in ("node", "stonith", "stonith_host"):  # these can repeat, and some contain secrets
                 known[directive] = value.strip()
-    if config.engine == "corosync" and name in OF_THE_RING:
-        raise Failure(NO, f"Corosync is the engine: {OF_THE_RING[name]}")
+    if config.engine == "corosync" and name in IGNORED_WITH_COROSYNC:
+        raise Failure(NO, f"the cluster stack is Corosync: {IGNORED_WITH_COROSYNC[name]}")
     if not known.get(name):
-        raise Failure(NO, f"ha.cf has no value of '{name}'")
-    return _say(call, known[name], f"{name} is")
+        raise Failure(NO, f"'{name}' is not set in ha.cf")
+    return _print_result(call, known[name], f"{name} is")
 
 
 def _seconds(duration_ms: int) -> str:
     return f"{duration_ms}ms" if duration_ms % 1000 else str(duration_ms // 1000)
 
 
-def _say(call: ToolCall, answer: str, sentence: str) -> int:
-    call.say(f"{sentence} {answer}".rstrip() + "\n" if call.given.has("readable") else f"{answer}\n")
+def _print_result(call: ToolCall, answer: str, sentence: str) -> int:
+    call.print_text(f"{sentence} {answer}".rstrip() + "\n" if call.given.has("readable") else f"{answer}\n")
     return NO if answer in ("dead", "offline") else OK
 
 
-_ANSWERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]], int]]] = {
+_HANDLERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]], int]]] = {
     "listnodes": (0, _list_nodes),
     "nodetype": (1, _node_type),
     "nodestatus": (1, _node_state),
@@ -255,7 +262,7 @@ _ANSWERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]
     "hbparameter": (1, _parameter),
     "parameter": (1, _parameter),
 }
-"""How many names each needs, and what answers."""
+"""The number of arguments and the handler of each sub-command."""
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -1,4 +1,4 @@
-"""`python -m crmsh.tools.cluster_queries trials|restart`: answers `heartbeat.cluster_queries` in JSON."""
+"""The helper process of `heartbeat.cluster_queries`. It prints trial reload results or restart risks as JSON."""
 
 from __future__ import annotations
 
@@ -7,14 +7,18 @@ import sys
 import msgspec
 
 from crmd.client import Client, ClientError
-from host.restarting.facts import gather, member_trials
+from host.restarting.cluster_facts import gather, member_trials
 from host.restarting.risks import restart_risks
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure
 
 
 def main(subject: str) -> int:
-    """Print the answer, or the reason why there is none."""
+    """Query the cluster on behalf of the `heartbeat` command, print the result as JSON and return the exit code.
+
+    If `subject` is "restart", list the risks of restarting this node. Otherwise, report whether each member could
+    reload its configuration files. On failure, print an error message instead.
+    """
     answer: object
     try:
         with Client.connect(NodeDirectories.from_environment()) as client:

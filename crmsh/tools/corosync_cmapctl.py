@@ -1,4 +1,4 @@
-"""`corosync-cmapctl`: name, nodes, times and votes of the cluster, as `pcs`, agents and checks ask Corosync."""
+"""`corosync-cmapctl` for the native stack: the cluster name, nodes, timeouts and votes as cmap keys."""
 
 from __future__ import annotations
 
@@ -8,78 +8,89 @@ from collections.abc import Callable
 from itertools import pairwise
 from typing import NamedTuple
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import LOOK_S, ClusterSeen, changes, look
-from crmsh.tools.real_corosync import hand_over
-from host.health.links import votes_needed
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.corosync_emulation import POLL_S, StackSnapshot, changes, query_stack
+from crmsh.tools.corosync_passthrough import exec_real_tool
+from host.health.link_status import votes_needed
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from ipc.text.integer_parsing import is_number
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
-_ONLY_READ = "this cluster is configured by 'crm'"
+_ONLY_READ = "the cmap keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
-_UNBLOCK_LOOKS = 10
-"""The messaging layer hears of a confirmation a moment after the tool that gave it has ended."""
+_UNBLOCK_POLLS = 10
+"""How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
 TOOL = Tool(
     "corosync-cmapctl",
-    "what Corosync's tool tells of the cluster",
+    "show the cluster settings as Corosync cmap keys",
     (
-        Option("get", ("-g",), "print the values of these keys, not all that begin so"),
-        Option("quiet", ("-q",), "with -g: the value alone"),
+        Option("get", ("-g",), "print the keys whose full names are given (by default, the names are prefixes)"),
+        Option("quiet", ("-q",), "with -g: print only the value"),
         Option("track", ("-t",), "print the changes of these keys, until interrupted"),
-        Option("track-prefix", ("-T",), "the same for all that begin so"),
-        Option("map", ("-m",), "icmap, which is the only one", REQUIRED, "MAP"),
-        Option("binary", ("-b",), "accepted: no value is binary"),
-        Option("set", ("-s",), f"only {' '.join(_UNBLOCK)}: succeed if no node is waited for any more"),
+        Option("track-prefix", ("-T",), "like -t, for all keys with these prefixes"),
+        Option("map", ("-m",), "the map to read; only icmap is supported", REQUIRED, "MAP"),
+        Option("binary", ("-b",), "ignored: no value is binary"),
+        Option(
+            "set",
+            ("-s",),
+            f"set a key; the only supported setting is '{' '.join(_UNBLOCK)}', which 'pcs quorum unblock' uses",
+        ),
         Option("delete", ("-d",), ""),
         Option("delete-prefix", ("-D",), ""),
         Option("load", ("-p",), "", REQUIRED, "FILE"),
         Option("clear", ("-C",), ""),
         Option("version", ("-V", "--version"), "print the version"),
-        Option("verbose", ("--verbose",), "accepted"),
-        Option("help", ("-h", "--help"), "this text"),
+        Option("verbose", ("--verbose",), "ignored"),
+        Option("help", ("-h", "--help"), "show this help"),
     ),
     usage="[options] [KEY…]",
     words=True,
     formats=("text",),
-    refused={"delete": _ONLY_READ, "delete-prefix": _ONLY_READ, "load": _ONLY_READ, "clear": "no packets are counted"},
+    refused={
+        "delete": _ONLY_READ,
+        "delete-prefix": _ONLY_READ,
+        "load": _ONLY_READ,
+        "clear": "packet statistics are not available",
+    },
 )
 
 
 class KeyValue(NamedTuple):
-    """With the type that Corosync has for it."""
+    """A cmap value and its Corosync type."""
 
     kind: str
     text: str
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
-    hand_over(TOOL.name, argv)
+    """Run the tool and return its exit code."""
+    exec_real_tool(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     given, words = call.given, call.given.words
     if given.get("map", "icmap") != "icmap":
-        raise Failure(exit_codes.UNIMPLEMENTED, f"there is no map '{given.get('map')}': no packets are counted")
+        raise Failure(
+            exit_codes.UNIMPLEMENTED, f"there is no map '{given.get('map')}': packet statistics are not available"
+        )
     if not words and any(map(given.has, ("get", "set", "track", "track-prefix"))):
-        raise UsageError("name a key")
+        raise UsageError("a key is required")
     if given.has("set"):
         return _unblock(words)
     if given.has("track") or given.has("track-prefix"):
         _track(call, lambda key: key in words if given.has("track") else key.startswith(tuple(words)))
-    values = values_of(look())
+    values = values_of(query_stack())
     for key in words if given.has("get") else ():
         if key not in values:
             # pcs looks for the name of the error.
             raise Failure(exit_codes.ERROR, f"there is no key {key}. Error CS_ERR_NOT_EXIST")
-        call.say(f"{values[key].text}\n" if given.has("quiet") else _line(key, values[key]))
+        call.print_text(f"{values[key].text}\n" if given.has("quiet") else _line(key, values[key]))
     if given.has("get"):
         return exit_codes.OK
     lines = [_line(key, value) for key, value in values.items() if key.startswith(tuple(words) or "")]
-    call.say("".join(lines))
+    call.print_text("".join(lines))
     return exit_codes.OK if lines else exit_codes.ERROR
 
 
@@ -88,19 +99,25 @@ def _line(key: str, value: KeyValue) -> str:
 
 
 def _unblock(words: list[str]) -> int:
-    """`pcs quorum unblock` confirms first that the absent nodes are off, and that is what ends the waiting here."""
+    """Handle the `corosync-cmapctl` call that `pcs quorum unblock` makes.
+
+    No key needs to be set: pcs has already declared the absent nodes down, which is enough to unblock quorum. This
+    function only waits for that to take effect.
+    """
     if words != _UNBLOCK:
         raise Failure(exit_codes.UNIMPLEMENTED, f"option --set: {_ONLY_READ}")
-    for _ in range(_UNBLOCK_LOOKS):
-        seen = look()
+    for _ in range(_UNBLOCK_POLLS):
+        seen = query_stack()
         if not _waits(seen):
             return exit_codes.OK
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
     raise Failure(exit_codes.ERROR, seen.status.quorum.why)
 
 
-def _waits(seen: ClusterSeen) -> bool:
-    """Whether there are votes enough, and yet no quorum before others have come."""
+def _waits(seen: StackSnapshot) -> bool:
+    """Return whether the partition has enough votes for quorum, but is denied quorum because it is still waiting for
+    other nodes to join.
+    """
     quorum = seen.status.quorum
     return not quorum.quorate and quorum.votes >= (1 if quorum.expected == 2 else votes_needed(quorum))
 
@@ -111,12 +128,15 @@ def _track(call: ToolCall, is_wanted: Callable[[str], bool]) -> None:
         for key, value in (before | now).items():
             if before.get(key) != now.get(key):
                 verb = "delete" if key not in now else "modify" if key in before else "create"
-                call.say(f"{verb}> {_line(key, value)}")
+                call.print_text(f"{verb}> {_line(key, value)}")
         sys.stdout.flush()
 
 
-def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
-    """By the keys of cmap_keys(7), as far as something here means the same."""
+def values_of(seen: StackSnapshot) -> dict[str, KeyValue]:
+    """Return the emulated Corosync cmap keys and their values.
+
+    Only the keys in cmap_keys(7) that have an equivalent in Pacekeeper's native cluster stack are included.
+    """
     status, here = seen.status, set(seen.members)
     found: dict[str, KeyValue] = {}
 
@@ -136,7 +156,7 @@ def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
     put("quorum.expected_votes", status.quorum.expected)
     put("quorum.two_node", int(status.quorum.expected == 2), "u8")
     if status.deadtime_ms:
-        # A silent node is lost after deadtime, and as long the others may take to agree on a view without it.
+        # Detecting a lost node takes deadtime, and agreeing on the new view may take as long again.
         for key in ("totem.consensus", "totem.token"):
             put(f"runtime.config.{key}", status.deadtime_ms)
             put(key, status.deadtime_ms)

@@ -1,4 +1,4 @@
-"""`corosync-quorumtool`: quorum and votes, in the form in which monitoring, `pcs` and crmsh read them."""
+"""`corosync-quorumtool` for the native stack, with the output that monitoring, pcs and crmsh parse."""
 
 from __future__ import annotations
 
@@ -6,86 +6,97 @@ import sys
 import time
 from ipaddress import ip_address
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.tools.corosync_terms import ClusterSeen, changes, look
-from crmsh.tools.real_corosync import hand_over
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.corosync_emulation import StackSnapshot, changes, query_stack
+from crmsh.tools.corosync_passthrough import exec_real_tool
 from heartbeat.messages import Status
-from host.health.links import votes_needed
+from host.health.link_status import votes_needed
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option
-from manage.status.blocks import when
+from ipc.text.integer_parsing import is_number
+from manage.common.option_parser import REQUIRED, Option
+from manage.common.tool_error import Failure
+from manage.status.text_layout import format_timestamp
 
 TOOL = Tool(
     "corosync-quorumtool",
-    "quorum and the votes of nodes, as Corosync's tool tells them",
+    "show quorum and votes in Corosync's format",
     (
-        Option("status", ("-s",), "print whether there is quorum, and why (default); exit code 2: there is none"),
+        Option("status", ("-s",), "print the quorum status (default); exit with 2 without quorum"),
         Option("list", ("-l",), "print the members"),
-        Option("parsable", ("-p",), "with the column that programs expect; exit code 1 without quorum"),
-        Option("hexadecimal", ("-H",), "print ids of nodes as hexadecimal numbers"),
-        Option("addresses", ("-i",), "print addresses in the place of names"),
-        Option("all", ("-a",), "with -i: those of all links"),
+        Option("parsable", ("-p",), "machine-readable output; exit with 1 without quorum"),
+        Option("hexadecimal", ("-H",), "print node ids in hexadecimal"),
+        Option("addresses", ("-i",), "print addresses instead of names"),
+        Option("all", ("-a",), "with -i: print the addresses of all links"),
         Option("order", ("-o",), "order the members by address (a), name (n) or id (default)", REQUIRED, "a|n|i"),
-        Option("monitor", ("-m",), "print it again at each change, until interrupted"),
-        Option("votes", ("-v",), "succeed if a node has so many votes: each has one", REQUIRED, "VOTES"),
-        Option("nodeid", ("-n",), "the node that -v is about", REQUIRED, "ID"),
-        Option("expected", ("-e",), "succeed if so many votes are expected: one of each node", REQUIRED, "VOTES"),
+        Option("monitor", ("-m",), "print the status after each change, until interrupted"),
+        Option(
+            "votes", ("-v",), "accepted only if VOTES is 1, because every node always has one vote", REQUIRED, "VOTES"
+        ),
+        Option("nodeid", ("-n",), "the node id for -v", REQUIRED, "ID"),
+        Option(
+            "expected",
+            ("-e",),
+            "accepted only if VOTES equals the current number of expected votes, which this tool cannot change",
+            REQUIRED,
+            "VOTES",
+        ),
         Option("force", ("-f",), ""),
         Option("version", ("-V", "--version"), "print the version"),
-        Option("verbose", ("--verbose",), "accepted"),
-        Option("help", ("-h", "--help"), "this text"),
+        Option("verbose", ("--verbose",), "ignored"),
+        Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
-    refused={"force": "an arbiter is left out by its line in ha.cf"},
+    refused={"force": "to remove an arbiter, delete its line from ha.cf"},
 )
 _NO_QUORUM, _NO_QUORUM_PARSABLE = 2, 1
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
-    hand_over(TOOL.name, argv)
+    """Run the tool and return its exit code."""
+    exec_real_tool(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("expected") or given.has("votes"):
-        _confirm_votes(call, look())
+        _confirm_votes(call, query_stack())
         return exit_codes.OK
     if given.has("monitor"):
         for seen in changes():
-            _tell(call, seen)
+            _print_status(call, seen)
             sys.stdout.flush()
-    seen = look()
-    _tell(call, seen)
+    seen = query_stack()
+    _print_status(call, seen)
     if seen.status.quorum.quorate or (given.has("list") and not given.has("status")):
         return exit_codes.OK
     return _NO_QUORUM_PARSABLE if given.has("parsable") and not given.has("status") else _NO_QUORUM
 
 
-def _tell(call: ToolCall, seen: ClusterSeen) -> None:
+def _print_status(call: ToolCall, seen: StackSnapshot) -> None:
     if not call.given.has("list") or call.given.has("status"):
-        call.say(_quorum(seen.status, seen.own_id))
-    call.say(_members(call, seen))
+        call.print_text(_quorum(seen.status, seen.own_id))
+    call.print_text(_members(call, seen))
 
 
-def _confirm_votes(call: ToolCall, seen: ClusterSeen) -> None:
-    """What is so already can be asked for. Fewer votes would let both halves of a split cluster go on."""
+def _confirm_votes(call: ToolCall, seen: StackSnapshot) -> None:
+    """Handle a request to set votes or expected votes.
+
+    Reject it unless the value equals the current one, because lowering the expected votes could cause split brain.
+    """
     given, expected = call.given, seen.status.quorum.expected
     if given.has("nodeid"):
         seen.name_of(given.get("nodeid"))
     if given.has("votes") and _votes(given.get("votes")) != 1:
-        raise Failure(exit_codes.UNIMPLEMENTED, "each node has one vote")
+        raise Failure(exit_codes.UNIMPLEMENTED, "votes cannot be changed: each node has one vote")
     if given.has("expected") and _votes(given.get("expected")) != expected:
-        text = f"{expected} votes are expected, one of each node; 'crm cluster remove NODE' takes one out for good"
+        text = f"{expected} votes are expected, one per node; to lower this number, run 'crm cluster remove NODE'"
         raise Failure(exit_codes.UNIMPLEMENTED, text)
 
 
 def _votes(text: str) -> int:
     if not (text.isascii() and text.isdecimal() and len(text) < 10):
-        raise Failure(exit_codes.ERROR, f"'{text}' is no number of votes")
+        raise Failure(exit_codes.ERROR, f"'{text}' is not a valid number of votes")
     return int(text)
 
 
@@ -94,7 +105,7 @@ def _quorum(status: Status, own_id: str) -> str:
     two = quorum.basis == "two_node"
     flags = [word for word, holds in (("2Node", two), ("Quorate", quorum.quorate)) if holds]
     return _block("Quorum information", {
-        "Date": when(int(time.time())),
+        "Date": format_timestamp(int(time.time())),
         "Quorum provider": "pacekeeper",
         "Nodes": len(view.members) if view else 0,
         "Node ID": own_id,
@@ -109,7 +120,7 @@ def _quorum(status: Status, own_id: str) -> str:
     })  # fmt: skip
 
 
-def _members(call: ToolCall, seen: ClusterSeen) -> str:
+def _members(call: ToolCall, seen: StackSnapshot) -> str:
     given, status, ids, names = call.given, seen.status, seen.ids, seen.members
     if given.get("order") == "n":
         names.sort()

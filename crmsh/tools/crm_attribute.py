@@ -1,6 +1,6 @@
-"""`crm_attribute`, `crm_standby`, `crm_failcount`, `crm_master`: one attribute of a node or of the cluster.
+"""`crm_attribute`, `crm_standby`, `crm_failcount` and `crm_master`: manage a node attribute or cluster property.
 
-Agents call them in their monitors, so attributes are found by XPath: a running cluster is not asked for its whole CIB.
+Agents call these tools in their monitor actions, so they query by XPath instead of fetching the whole CIB.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from cib.requests import Request
 from cib.tree.xml import Element, add_element, children, descendants, new_element, parse_xml, select_elements, to_line
 from cib.values.scalars import interval_ms_or
 from cib.values.xpath_literal import literal
-from crmsh.caller.frame import Tool, ToolCall
-from crmsh.caller.frame import run as run_tool
-from crmsh.caller.opening import open_backend
-from crmsh.tools.attribute_request import (
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall
+from crmsh.invocation.tool_runner import run as run_tool
+from crmsh.tools.crm_attribute_arguments import (
     MISSING,
     OPTIONS,
     REFUSED,
@@ -25,24 +25,24 @@ from crmsh.tools.attribute_request import (
     for_failcount,
     for_master,
     for_standby,
-    pass_over_words,
-    tell_value,
+    ignore_positional_arguments,
+    print_value,
 )
-from crmsh.tools.live_elements import named_node
-from crmsh.tools.resource_cleanup import check_known, cleaned_up
+from crmsh.tools.crm_resource_cleanup import check_known, cleaned_up
+from crmsh.tools.xpath_queries import named_node
 from ipc import exit_codes
 from ipc.bundle_mounts import REPLICATION
-from manage.actions.editing import edit, read_copy
+from manage.actions.cleanup_targets import known_node
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of
-from manage.actions.leftovers import known_node
 from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
-from manage.backend import Backend, BackendError, own_name
-from manage.configuration.cluster_options import options_text, options_xml
+from manage.cib_backend import Backend, BackendError, own_name
+from manage.common.option_parser import UsageError
+from manage.common.tool_error import Failure
+from manage.configuration.option_listing import options_text, options_xml
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.ground.options import UsageError
-from manage.language.kinds.cluster import DEFAULT_SET_IDS
+from manage.language.object_types.cluster import DEFAULT_SET_IDS
 
 _SET_TAGS = {"crm_config": "cluster_property_set", "rsc_defaults": "meta_attributes", "op_defaults": "meta_attributes"}
 _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defaults": "op_defaults"}
@@ -50,37 +50,39 @@ _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defau
 
 def main(argv: list[str] | None = None) -> int:
     """Run crm_attribute; returns the exit code."""
-    tool = Tool("crm_attribute", "attributes of nodes and of the cluster", OPTIONS, words=True, refused=REFUSED)
+    tool = Tool(
+        "crm_attribute", "query and change node attributes and cluster properties", OPTIONS, words=True, refused=REFUSED
+    )
 
     def answer(call: ToolCall) -> int:
         if call.given.has("list-options"):
             return _list_options(call)
-        return _carry_out(call, for_attribute(call.given))
+        return _execute(call, for_attribute(call.given))
 
     return run_tool(tool, argv, answer)
 
 
 def main_standby(argv: list[str] | None = None) -> int:
     """Run crm_standby."""
-    tool = Tool("crm_standby", "whether a node is in standby", OPTIONS, words=True, refused=REFUSED)
-    return run_tool(tool, argv, lambda call: _carry_out(call, for_standby(call.given)))
+    tool = Tool("crm_standby", "query or change a node's standby state", OPTIONS, words=True, refused=REFUSED)
+    return run_tool(tool, argv, lambda call: _execute(call, for_standby(call.given)))
 
 
 def main_failcount(argv: list[str] | None = None) -> int:
     """Run crm_failcount."""
-    tool = Tool("crm_failcount", "fail counts of a resource", OPTIONS, words=True, refused=REFUSED)
+    tool = Tool("crm_failcount", "query or clear a resource's fail count", OPTIONS, words=True, refused=REFUSED)
     return run_tool(tool, argv, _failcount)
 
 
 def main_master(argv: list[str] | None = None) -> int:
     """Run crm_master."""
-    tool = Tool("crm_master", "the promotion score of a resource", OPTIONS, words=True, refused=REFUSED)
-    return run_tool(tool, argv, lambda call: _carry_out(call, for_master(call.given)))
+    tool = Tool("crm_master", "query or change a resource's promotion score", OPTIONS, words=True, refused=REFUSED)
+    return run_tool(tool, argv, lambda call: _execute(call, for_master(call.given)))
 
 
-def _carry_out(call: ToolCall, wanted: AttributeRequest) -> int:
+def _execute(call: ToolCall, wanted: AttributeRequest) -> int:
     backend = open_backend()
-    pass_over_words(call, call.given.words, lambda: backend)
+    ignore_positional_arguments(call, call.given.words, lambda: backend)
     if wanted.value is None and not wanted.delete:
         _print(call, wanted, backend)
     elif wanted.section in _SET_TAGS:
@@ -94,7 +96,10 @@ def _carry_out(call: ToolCall, wanted: AttributeRequest) -> int:
 
 
 def _path(wanted: AttributeRequest, section: str, node: str = "") -> str:
-    """To each `nvpair` that may be meant, in a section and, where it is one of nodes, of this node."""
+    """Return an XPath for the `nvpair` elements in a CIB section that may hold the requested attribute.
+
+    For node attributes, it matches only those of `node`.
+    """
     name = "" if wanted.pattern and section not in _SET_TAGS else wanted.name
     conditions = {"../@id": wanted.set_id, "@name": name, "@id": wanted.identifier}
     pair = "nvpair" + "".join(f"[{key}={literal(value)}]" for key, value in conditions.items() if value)
@@ -113,19 +118,19 @@ def _pairs(wanted: AttributeRequest, backend: Backend, section: str, node: str =
         if error.rc != exit_codes.NO_SUCH:
             raise
         if not backend.live:
-            backend.read()  # a file that is missing has this code too
+            backend.read()  # raise the real error if the file is missing, which has the same code
         return []
     return [element for element in descendants(parse_xml(found)) if element.tag == "nvpair"]
 
 
-def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]:
-    """Of each name the first: that which is asked for, or those which the pattern matches."""
+def _select_pairs(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]:
+    """Return the first `nvpair` for the requested name, or for each name that matches the pattern."""
     if not wanted.pattern or wanted.section in _SET_TAGS:
         return {wanted.name: pairs[0]} if pairs else {}
     try:
         pattern = re.compile(wanted.pattern)
     except re.error as error:
-        raise UsageError(f"--pattern '{wanted.pattern}' is no regular expression: {error}") from None
+        raise UsageError(f"--pattern '{wanted.pattern}' is not a valid regular expression: {error}") from None
     found: dict[str, Element] = {}
     for pair in (each for each in pairs if pattern.search(each.get("name", ""))):
         found.setdefault(pair.get("name", ""), pair)
@@ -133,7 +138,10 @@ def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]
 
 
 def _is_for_controller(wanted: AttributeRequest, backend: Backend) -> bool:
-    """Whether it is about one plain attribute in a running cluster, which knows its nodes and adds to values itself."""
+    """Return whether an attribute request can be sent directly to the controller instead of as a CIB operation.
+
+    This requires a live cluster and a request for a single ordinary attribute.
+    """
     return backend.live and not wanted.pattern and wanted.tag == "instance_attributes"
 
 
@@ -147,20 +155,23 @@ def _print(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
     node = "" if wanted.section in _SET_TAGS else _node_name(wanted, backend)
     sections = ("status", "nodes") if wanted.section == "any" else (wanted.section,)
     for section in sections:
-        if found := _meant(wanted, _pairs(wanted, backend, section, node)):
+        if found := _select_pairs(wanted, _pairs(wanted, backend, section, node)):
             for name, pair in found.items():
-                tell_value(call, section, name, pair.get("value", ""))
+                print_value(call, section, name, pair.get("value", ""))
             return
     if wanted.default is None:
         raise Failure(exit_codes.NO_SUCH, MISSING)
-    tell_value(call, sections[0], wanted.name, wanted.default)
+    print_value(call, sections[0], wanted.name, wanted.default)
 
 
-# --- changing them
+# --- changing attributes
 
 
 def _new_value(old: str | None, value: str) -> str:
-    """The value to write: `value++` and `value+=N` add to the old one, as the cluster does for node attributes."""
+    """Return the attribute's new value.
+
+    The forms `value++` and `value+=N` increment `old`, following the cluster's rules for node attributes.
+    """
     match = re.match(r"value(\+\+|\+=(-?\d+))$", value)
     if match is None:
         return value
@@ -171,9 +182,9 @@ def _new_value(old: str | None, value: str) -> str:
 def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
     found = _pairs(wanted, backend, wanted.section)
     if len(found) > 1:
-        call.say(f"Multiple attributes match name={wanted.name}\n")
+        call.print_text(f"Multiple attributes match name={wanted.name}\n")
         for pair in found:
-            call.say(f"  Value: {pair.get('value')} \t(id={pair.get('id')})\n")
+            call.print_text(f"  Value: {pair.get('value')} \t(id={pair.get('id')})\n")
         text = "Please choose from one of the matches below and supply the 'id' with --attr-id"
         raise Failure(exit_codes.MULTIPLE, text)
     value = None if wanted.delete else wanted.value
@@ -187,13 +198,16 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
             return
     edit(backend, lambda copy: _write_option(copy, wanted))
     if wanted.delete and found and not wanted.quiet:
-        # What the caller named by its id is not told again; the other tools' users read what was found by the name.
+        # Like Pacemaker, print the id only if the attribute was selected by name.
         identifier = found[0].get("id") if not wanted.identifier else "(null)"
-        call.say(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
+        call.print_text(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
 
 
 def _replication(wanted: AttributeRequest, found: list[Element], value: str) -> Request:
-    """Such a property is set in the one form that is also taken from remote machines and containers."""
+    """Build the CIB request that sets the cluster property in which a resource agent stores its replication state.
+
+    Remote nodes and containers may set that property only with a request of exactly this form.
+    """
     set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
     pair = {"id": found[0].get("id", "") if found else f"{set_id}-{wanted.name}", "name": wanted.name, "value": value}
     change = new_element("nvpair", pair) if found else new_element(_SET_TAGS[wanted.section], id=set_id)
@@ -230,10 +244,10 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
         there = _pairs(wanted, backend, wanted.section, _node_name(wanted, backend)) if is_told else []
         change_attribute(backend, wanted.node, wanted.name, value, lifetime, wanted.set_id)
         for pair in there:
-            _tell_deleted(call, wanted, pair)
+            _report_deleted(call, wanted, pair)
         return
     node = _node_name(wanted, backend)
-    found = _meant(wanted, _pairs(wanted, backend, wanted.section, node))
+    found = _select_pairs(wanted, _pairs(wanted, backend, wanted.section, node))
     meant: list[Element | None] = [*found.values()] if found or wanted.pattern or wanted.delete else [None]
     for old in meant:
         name = wanted.name if old is None else old.get("name", "")
@@ -243,11 +257,15 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
         else:
             edit(backend, partial(_write_of_node, wanted, node, name, value))
         if wanted.delete and old is not None and not (backend.live and lifetime == "reboot"):
-            _tell_deleted(call, wanted, old)
+            _report_deleted(call, wanted, old)
 
 
-def _tell_deleted(call: ToolCall, wanted: AttributeRequest, pair: Element) -> None:
-    """Of a running cluster's status nothing is said: agents pass on what the tool prints."""
+def _report_deleted(call: ToolCall, wanted: AttributeRequest, pair: Element) -> None:
+    """Print a message that an attribute was deleted.
+
+    This is not called for transient attributes in a live cluster, because resource agents would copy the message to
+    their logs.
+    """
     inside = f" set={wanted.set_id}" if wanted.set_id else ""
     call.inform(f"Deleted {wanted.section} attribute: id={pair.get('id', '')}{inside} name={pair.get('name', '')}\n")
 
@@ -259,7 +277,7 @@ def _write_of_node(wanted: AttributeRequest, node: str, name: str, value: str | 
         set_attribute(copy, node_element(copy, node), name, value, wanted.tag, wanted.set_id)
 
 
-# --- fail counts, and what options there are
+# --- fail counts and option listing
 
 
 def _failcount(call: ToolCall) -> int:
@@ -267,7 +285,7 @@ def _failcount(call: ToolCall) -> int:
     wanted = for_failcount(given)
     operation, interval = given.get("name") or given.get("operation"), given.get("interval")
     backend = open_backend()
-    pass_over_words(call, given.words, lambda: backend)
+    ignore_positional_arguments(call, given.words, lambda: backend)
     copy = read_copy(backend)
     node = known_node(copy, wanted.node) if wanted.node else own_name(backend)
     interval_ms = interval_ms_or(interval, 0) if interval else -1
@@ -284,7 +302,7 @@ def _failcount(call: ToolCall) -> int:
             continue
         total = 1_000_000 if value == "INFINITY" else min(1_000_000, total + int(value or 0))
     shown = "INFINITY" if total >= 1_000_000 else str(total)
-    tell_value(call, "status", f"fail-count-{wanted.name}", shown)
+    print_value(call, "status", f"fail-count-{wanted.name}", shown)
     return exit_codes.OK
 
 
@@ -294,7 +312,7 @@ def _list_options(call: ToolCall) -> int:
         raise UsageError(f"Invalid --list-options value '{asked}'. Allowed values: cluster")
     if call.as_xml:
         call.root.below.append(options_xml())
-    call.say(options_text(everything=call.given.has("all")))
+    call.print_text(options_text(everything=call.given.has("all")))
     return 0
 
 

@@ -1,4 +1,4 @@
-"""`crm_diff`: the difference between two configurations, and its application to one."""
+"""`crm_diff`: compare two XML documents, or apply a patch to one."""
 
 from __future__ import annotations
 
@@ -6,33 +6,37 @@ import sys
 
 from cib.document import Document
 from cib.errors import CibError, OldDataError
-from cib.patches.as_crm_diff import PeerComparison
-from cib.patches.input import apply_input
+from cib.patches.pacemaker_diff import PacemakerComparison
 from cib.patches.patch import Patch
+from cib.patches.user_supplied import apply_input
 from cib.tree.xml import parse_xml, path_step, to_text
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
-from manage.ground.packing import unpacked
+from manage.common.compression import unpacked
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
 _X, _O, _A = "Original XML", "Operation", "Additional options"
 TOOL = Tool(
     "crm_diff",
-    "compare two configurations, or apply a difference",
+    "compare two configurations, or apply a patch",
     (
-        Option("original", ("-o", "--original"), "the old document, in FILE (- is standard input)", REQUIRED, "FILE",
+        Option("original", ("-o", "--original"), "read the original document from FILE (- is standard input)",
+               REQUIRED, "FILE",
                section=_X),
-        Option("original-string", ("-O", "--original-string"), "the old document itself", REQUIRED, "XML", section=_X),
+        Option("original-string", ("-O", "--original-string"), "the original document as an XML string", REQUIRED,
+               "XML",
+               section=_X),
         Option("new", ("-n", "--new"), "compare with the document in FILE", REQUIRED, "FILE", section=_O),
-        Option("new-string", ("-N", "--new-string"), "compare with this document", REQUIRED, "XML", section=_O),
-        Option("patch", ("-p", "--patch"), "apply the difference in FILE and print the result", REQUIRED, "FILE",
+        Option("new-string", ("-N", "--new-string"), "compare with this XML string", REQUIRED, "XML", section=_O),
+        Option("patch", ("-p", "--patch"), "apply the patch in FILE and print the result", REQUIRED, "FILE",
                section=_O),
-        Option("cib", ("-c", "--cib"), "as a CIB: with its digest, whatever the order of attributes", section=_A),
-        Option("stdin", ("-s", "--stdin"), "read the new document or the difference from standard input", section=_A),
-        Option("no-version", ("-u", "--no-version"), "without the versions of the documents", section=_A),
+        Option("cib", ("-c",
+               "--cib"), "treat the input as a CIB: add a digest to the patch, and ignore attribute order", section=_A),
+        Option("stdin", ("-s", "--stdin"), "read the new document or the patch from standard input", section=_A),
+        Option("no-version", ("-u", "--no-version"), "omit version information from the patch", section=_A),
     ),
     words=True,
     is_private=True,
@@ -40,7 +44,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0 for no difference or an applied one, 1 for a difference or one that does not fit."""
+    """Run the tool. Return 0 if the documents are equal or the patch was applied, and 1 if they differ."""
     return run(TOOL, argv, _answer)
 
 
@@ -60,13 +64,13 @@ def _compare(call: ToolCall, old: Document, new: Document) -> int:
         text = f"{path_step(old.root)} and {path_step(new.root)} cannot be compared: expected the same name and id"
         raise Failure(exit_codes.DATA_ERROR, text)
     if not versions:
-        _take_versions(old, new)
-    changes = PeerComparison(ordered=not as_cib).changes(old.root, new.root)
+        _copy_versions(old, new)
+    changes = PacemakerComparison(ordered=not as_cib).changes(old.root, new.root)
     if not changes:
         return exit_codes.OK
     patch = Patch(changes)
     if versions:
-        # What has no version counts as 1, so that a difference always has both.
+        # A missing version field counts as 1, so that a patch always has source and target versions.
         source, target = (
             CibVersion.of({name: document.root.get(name, "1") for name in VERSION_ATTRIBUTES})
             for document in (old, new)
@@ -76,8 +80,8 @@ def _compare(call: ToolCall, old: Document, new: Document) -> int:
     return exit_codes.ERROR
 
 
-def _take_versions(old: Document, new: Document) -> None:
-    """Let the new document have the version of the old one, so that no difference of them is found."""
+def _copy_versions(old: Document, new: Document) -> None:
+    """Copy the old document's version to the new one, so that the comparison ignores versions."""
     for name in VERSION_ATTRIBUTES:
         version = old.root.get(name)
         if version is None:
@@ -109,7 +113,7 @@ def _show(call: ToolCall, element: str, data: bytes) -> None:
     text = to_text(parse_xml(data))
     if call.as_xml:
         call.root.add(element).raw = text
-    call.say(text)
+    call.print_text(text)
 
 
 def _document(call: ToolCall, file_option: str, text_option: str, which: str) -> Document:

@@ -1,4 +1,4 @@
-"""`crm_error`: say what an exit code or a return code means. Agents call it, so it imports little."""
+"""`crm_error`: describe an exit code or a return code. Agents call this tool, so it imports little."""
 
 from __future__ import annotations
 
@@ -6,19 +6,23 @@ import os
 import sys
 from errno import errorcode
 
-from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.ground.options import Option, UsageError
-from manage.ground.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
+from manage.common.option_parser import Option, UsageError
+from manage.common.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
 
 TOOL = Tool(
     "crm_error",
-    "say what an exit code or a return code means",
+    "describe an exit code or a return code",
     (
-        Option("name", ("-n", "--name"), "with the name that it has in Pacemaker's sources"),
-        Option("list", ("-l", "--list"), "all codes; so too where none is given"),
-        Option("exit", ("-X", "--exit"), "exit codes of tools"),
-        Option("rc", ("-r", "--rc"), "return codes of functions, instead of those of older versions"),
+        Option("name", ("-n", "--name"), "also print Pacemaker's symbolic name"),
+        Option("list", ("-l", "--list"), "list all codes (default if no CODE is given)"),
+        Option("exit", ("-X", "--exit"), "interpret CODE as a tool's exit code"),
+        Option(
+            "rc",
+            ("-r", "--rc"),
+            "interpret CODE as a Pacemaker function return code (default: a legacy Pacemaker error code)",
+        ),
     ),
     usage="[options] [--] [CODE ...]",
     words=True,
@@ -26,7 +30,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0, or 64 for what is no number."""
+    """Run the tool. Return 0, or 64 if an argument is not a number."""
     return run(TOOL, argv, _answer)
 
 
@@ -43,9 +47,9 @@ def _answer(call: ToolCall) -> int:
         if call.as_xml:
             call.root.add("result-code", code=code, name=name if given.has("name") else None, description=text)
         elif listed:
-            call.say(f"{code:5}: {name:26}  {text}\n" if given.has("name") else f"{code:5}: {text}\n")
+            call.print_text(f"{code:5}: {name:26}  {text}\n" if given.has("name") else f"{code:5}: {text}\n")
         else:
-            call.say(f"{name} - {text}\n" if given.has("name") else f"{text}\n")
+            call.print_text(f"{name} - {text}\n" if given.has("name") else f"{text}\n")
     return exit_codes.OK
 
 
@@ -53,7 +57,7 @@ def _number(word: str) -> int:
     try:
         return int(word)
     except ValueError:
-        raise UsageError(f"'{word}' is no code: expected a number") from None
+        raise UsageError(f"invalid code '{word}': expected a number") from None
 
 
 def _exit_code(code: int) -> tuple[str, str]:
@@ -70,7 +74,7 @@ def _return_code(code: int) -> tuple[str, str]:
 
 
 def _legacy_code(code: int) -> tuple[str, str]:
-    """Of older versions: the sign does not matter."""
+    """Return the name and description of a legacy Pacemaker return code, ignoring its sign."""
     name = LEGACY.get(abs(code))
     if name is None:
         return _return_code(abs(code))

@@ -10,77 +10,76 @@ from io import StringIO
 from typing import TYPE_CHECKING, TextIO
 
 from cib.document import Document
-from crmsh.caller.frame import INTERRUPTED, Tool, ToolCall, need_own_process
-from crmsh.caller.frame import run as run_tool
-from crmsh.caller.opening import file_backend, open_backend
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.tool_runner import INTERRUPTED, Tool, ToolCall, need_own_process
+from crmsh.invocation.tool_runner import run as run_tool
 from ipc import exit_codes
-from ipc.on_demand import on_demand
-from manage.backend import Backend
-from manage.ground.envelope import XmlTag
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.ground.options import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError
-from manage.status.live_parts import LiveParts, live_parts
+from ipc.lazy_import import on_demand
+from manage.cib_backend import Backend
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.option_parser import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError, parse
+from manage.common.tool_error import Failure
+from manage.common.xml_result import XmlTag
+from manage.status.controller_status import ControllerStatus, query_controller_status
+from manage.status.display_options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from manage.status.model import ClusterStatus
-from manage.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from manage.status.reader import read_status
 from manage.status.text import render_text
 
 if TYPE_CHECKING:
-    from crmsh.tools import background_view, live_view
-    from manage.status import other_output, served, xml_output
+    from crmsh.tools import crm_mon_daemon, crm_mon_live
+    from manage.status import json_html_output, service_status, xml_output
 else:
-    other_output = on_demand("manage.status.other_output")
-    served = on_demand("manage.status.served")
+    json_html_output = on_demand("manage.status.json_html_output")
+    service_status = on_demand("manage.status.service_status")
     xml_output = on_demand("manage.status.xml_output")
-    background_view = on_demand("crmsh.tools.background_view")
-    live_view = on_demand("crmsh.tools.live_view")
+    crm_mon_daemon = on_demand("crmsh.tools.crm_mon_daemon")
+    crm_mon_live = on_demand("crmsh.tools.crm_mon_live")
 
 _D, _S = "Display", "Sections"
 TOOL = Tool(
     "crm_mon",
-    "the status of the cluster",
+    "show the cluster status",
     (
         Option("once", ("-1", "--one-shot"), "display the status once and exit", section=_D),
-        Option("interval", ("-i", "--interval"), "with --daemonize: how often; else accepted", REQUIRED,
+        Option("interval", ("-i", "--interval"), "update interval for --daemonize; otherwise ignored", REQUIRED,
                "SECONDS", section=_D),
-        Option("include", ("-I", "--include"), "sections to add: all, none, default, names", REQUIRED, "LIST",
-               section=_S),
-        Option("exclude", ("-U", "--exclude"), "sections to leave out", REQUIRED, "LIST", section=_S),
-        Option("node", ("--node",), "only this node, or the nodes of this tag", REQUIRED, "NODE", section=_S),
-        Option("resource", ("--resource",), "only this resource, or the resources of this tag", REQUIRED, "RSC",
+        Option("include", ("-I", "--include"), "sections to show: all, none, default, or section names", REQUIRED,
+               "LIST", section=_S),
+        Option("exclude", ("-U", "--exclude"), "sections to hide", REQUIRED, "LIST", section=_S),
+        Option("node", ("--node",), "show only this node, or the nodes with this tag", REQUIRED, "NODE", section=_S),
+        Option("resource", ("--resource",), "show only this resource, or the resources with this tag", REQUIRED, "RSC",
                section=_S),
         Option("group-by-node", ("-n", "--group-by-node"), "list resources by node", section=_S),
         Option("inactive", ("-r", "--inactive"), "list inactive resources too", section=_S),
         Option("failcounts", ("-f", "--failcounts"), "show fail counts", section=_S),
         Option("operations", ("-o", "--operations"), "show the history of operations", section=_S),
-        Option("timing", ("-t", "--timing-details"), "show the history with times", section=_S),
+        Option("timing", ("-t", "--timing-details"), "show the operation history with timing", section=_S),
         Option("tickets", ("-c", "--tickets"), "show tickets", section=_S),
-        Option("fence-history", ("-m", "--fence-history"), "fencing actions: 0 none, 1 failed and pending, 2 all",
+        Option("fence-history", ("-m", "--fence-history"),
+               "fencing history to show: 0 none, 1 failed and pending, 2 all",
                FOLLOWING, "LEVEL", section=_S),
-        Option("neg-locations", ("-L", "--neg-locations"), "show what keeps resources from nodes", FOLLOWING, "PREFIX",
-               section=_S),
+        Option("neg-locations", ("-L", "--neg-locations"), "show bans (negative location constraints)", FOLLOWING,
+               "PREFIX", section=_S),
         Option("show-node-attributes", ("-A", "--show-node-attributes"), "show node attributes", section=_S),
         Option("hide-headers", ("-D", "--hide-headers"), "hide all headers", section=_S),
-        Option("show-detail", ("-R", "--show-detail"), "show ids, single instances, details of failures", section=_S),
+        Option("show-detail", ("-R", "--show-detail"), "show ids, clone instances and failure details", section=_S),
         Option("show-description", ("--show-description",), "show descriptions", section=_S),
-        Option("brief", ("-b", "--brief"), "counts instead of single resources", section=_S),
-        Option("pending", ("-j", "--pending"), "accepted: what is under way is always shown", section=_S),
-        Option("quiet", ("-Q", "--quiet"), "without the times", section=_S),
-        Option("simple", ("-s", "--simple-status"), "one line, as Nagios checks want it", section=_D),
-        Option("as-xml", ("-X", "--as-xml"), "XML without the envelope, as older versions had it", section=_D),
-        Option("as-html", ("-h", "--as-html"), "write a page to FILE", REQUIRED, "FILE", section=_D),
-        Option("html-cgi", ("-w", "--html-cgi", "--web-cgi"), "a page with the header that a web server wants",
-               section=_D),
+        Option("brief", ("-b", "--brief"), "show counts instead of individual resources", section=_S),
+        Option("pending", ("-j", "--pending"), "ignored: pending actions are always shown", section=_S),
+        Option("quiet", ("-Q", "--quiet"), "omit the timestamps", section=_S),
+        Option("simple", ("-s", "--simple-status"), "print a one-line status for Nagios", section=_D),
+        Option("as-xml", ("-X", "--as-xml"), "print XML in the legacy format", section=_D),
+        Option("as-html", ("-h", "--as-html"), "write an HTML page to FILE", REQUIRED, "FILE", section=_D),
+        Option("html-cgi", ("-w", "--html-cgi", "--web-cgi"), "print an HTML page with a CGI header", section=_D),
         Option("html-title", ("--html-title",), "title of the page", REQUIRED, "TITLE", section=_D),
         Option("html-stylesheet", ("--html-stylesheet",), "style sheet of the page", REQUIRED, "URI", section=_D),
-        Option("html-charset", ("--html-charset",), "character set that the page names", REQUIRED, "NAME",
-               section=_D),
+        Option("html-charset", ("--html-charset",), "character set of the page", REQUIRED, "NAME", section=_D),
         Option("xml-file", ("-x", "--xml-file"), "show the CIB in FILE", REQUIRED, "FILE", section=_D),
-        Option("daemonize", ("-d", "--daemonize"), "in the background, keep the file of --output-to up to date",
+        Option("daemonize", ("-d", "--daemonize"), "run in the background and keep the --output-to file up to date",
                section=_D),
-        Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the number of that process to FILE", REQUIRED,
-               "FILE", section=_D),
+        Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the process id to FILE", REQUIRED, "FILE",
+               section=_D),
         Option("watch-fencing", ("-W", "--watch-fencing"), ""),
         Option("external-agent", ("-E", "--external-agent"), "", REQUIRED, "AGENT"),
         Option("external-recipient", ("-e", "--external-recipient"), "", REQUIRED, "RECIPIENT"),
@@ -88,22 +87,22 @@ TOOL = Tool(
     formats=("text", "xml", "html", "json", "console", "none"),
     words=True,
     refused={
-        "watch-fencing": "configure an alert (crm configure alert) to be told of fencing",
-        "external-agent": "configure an alert (crm configure alert) in its place",
-        "external-recipient": "configure an alert with a recipient in its place",
+        "watch-fencing": "configure an alert (crm configure alert) to be notified of fencing",
+        "external-agent": "configure an alert (crm configure alert) instead",
+        "external-recipient": "configure an alert with a recipient instead",
     },
 )  # fmt: skip
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
 
     def answer(call: ToolCall) -> int:
         file = call.given.get("xml-file")
         return _answer(call, file_backend(file) if file else open_backend(), _wants_colours())
 
     code = run_tool(TOOL, argv, answer)
-    # Leaving the live view by Ctrl-C is no failure.
+    # Ctrl-C is the normal way to leave the live view.
     return exit_codes.OK if code == INTERRUPTED else code
 
 
@@ -112,7 +111,7 @@ def _wants_colours() -> bool:
 
 
 def status_text(backend: Backend) -> str:
-    """What ran where, without the times at its top. Raises Failure."""
+    """Return the status text without its header. Raise Failure on error."""
     out, err = StringIO(), StringIO()
     code = run(["-1", "-r", "-D"], backend, out, err, colours=False)
     if code:
@@ -120,14 +119,28 @@ def status_text(backend: Backend) -> str:
     return out.getvalue()
 
 
+def status_document(arguments: list[str], backend: Backend) -> json_html_output.Status:
+    """Return the status that these options select. Raises Failure or CibError."""
+    try:
+        given = parse(TOOL.options, arguments)
+        others = ("simple", "as-xml", "as-html", "html-cgi", "daemonize", "output-to", "xml-file", *TOOL.refused)
+        if given.get("output-as", "json") != "json" or any(map(given.has, others)):
+            raise UsageError("an argument selects another input or output; omit that argument or --json")
+        options, live = _sections(given, "json"), query_controller_status(backend)
+        status = _selected_status(given, backend.parsed(), options, live, with_services=True)
+    except UsageError as error:
+        raise Failure(exit_codes.USAGE, f"cannot show the status as JSON: {error}") from None
+    return json_html_output.status_document(status, options)
+
+
 def run(arguments: list[str], backend: Backend, out: TextIO, err: TextIO, *, colours: bool) -> int:
-    """As `main`, on a given CIB and given streams."""
+    """Run crm_mon like `main`, with the given backend and output streams."""
     with redirect_stdout(out), redirect_stderr(err):
         return run_tool(TOOL, arguments, lambda call: _answer(call, backend, colours))
 
 
 def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
-    """Put the resources of a CIB into an envelope: all, or those on a node. Raises BackendError or CibError."""
+    """Add all resources, or those on `node`, to XML output. Raise BackendError or CibError on error."""
     status, options = read_status(backend.parsed()), ShowOptions(sections={"resources"}, inactive=not node)
     if node:
         options.only_nodes = nodes_named(status, node)
@@ -137,7 +150,7 @@ def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
 def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     given = call.given
     if given.has("daemonize"):
-        return background_view.keep_written(given, TOOL.options, main)
+        return crm_mon_daemon.daemonize(given, TOOL.options, main)
     if given.has("as-xml"):
         call.form = "xml"
     elif given.has("as-html") or given.has("html-cgi"):
@@ -149,13 +162,13 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     if not backend.live:
         show_options.sections -= {"unserved"} - _asked_for(given)
     simple = given.has("simple")
-    # A pipe or a file gets one picture after the other only where that was asked for: not with an answer in a form.
+    # Only text output is refreshed continuously. Structured formats are printed once.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
-        return live_view.watch(
+        return crm_mon_live.watch(
             backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout
         )
-    text = _rendered(call, backend.parsed(), show_options, live_parts(backend), colours)
+    text = _rendered(call, backend.parsed(), show_options, query_controller_status(backend), colours)
     target = given.get("as-html", "-")
     if target == "-":
         sys.stdout.write(text)
@@ -232,39 +245,47 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
             raise UsageError(f"Unknown section {name}{did_you_mean(name, (*ALWAYS_KNOWN, *GROUPS))}")
 
 
-def _rendered(
-    call: ToolCall, data: Document | bytes, options: ShowOptions, live: LiveParts | None, colours: bool
-) -> str:
-    """The status in the form that is wanted; empty for XML in its envelope, which the frame writes."""
-    given = call.given
-    with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
-    status = served.read_served(data) if with_services else read_status(data)
+def _selected_status(
+    given: Parsed, data: Document | bytes, options: ShowOptions, live: ControllerStatus | None, *, with_services: bool
+) -> ClusterStatus:
+    """Compute the status, and restrict `options` to the requested nodes and resources."""
+    status = service_status.read_status_with_services(data) if with_services else read_status(data)
     if live is None:
-        # A file shows what its text says, as the classic tool does.
+        # For a file, omit the advice so that the output matches Pacemaker's.
         status.advice = []
     else:
-        live.complete(status)
+        live.merge_into(status)
     if given.has("node"):
         options.only_nodes = nodes_named(status, given.get("node"))
     if given.has("resource"):
         options.only_resources = resources_named(status, given.get("resource"))
         options.parts = parts_of(status, options.only_resources)
+    return status
+
+
+def _rendered(
+    call: ToolCall, data: Document | bytes, options: ShowOptions, live: ControllerStatus | None, colours: bool
+) -> str:
+    """Render the status in the requested format. For standard XML, fill in `call.root` and return ""."""
+    given = call.given
+    with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
+    status = _selected_status(given, data, options, live, with_services=bool(with_services))
     if given.has("simple"):
         if given.has("node"):
-            raise UsageError("--simple-status is about the whole cluster: it can't be limited with --node")
+            raise UsageError("--simple-status covers the whole cluster and cannot be combined with --node")
         return _simple(status)
     match call.form:
         case "xml":
             return _xml(call, status, options)
         case "json":
-            return other_output.render_json(status, options)
+            return json_html_output.render_json(status, options)
         case "html":
-            page = other_output.HtmlOptions(
+            page = json_html_output.HtmlOptions(
                 given.get("html-title", "Cluster Status"), given.get("html-stylesheet"),
                 given.get("html-charset", "utf-8"),
             )  # fmt: skip
             header = "Content-Type: text/html\n\n" if given.has("html-cgi") else ""
-            return header + other_output.render_html(status, options, page)
+            return header + json_html_output.render_html(status, options, page)
         case "none":
             return ""
         case _:
@@ -283,7 +304,7 @@ def _xml(call: ToolCall, status: ClusterStatus, options: ShowOptions) -> str:
 
 
 def _simple(status: ClusterStatus) -> str:
-    """One line: OK with counts, or WARN with what is wrong."""
+    """Return the one-line Nagios status: OK with counts, or WARN with the problems."""
     online = [node for node in status.nodes if node.online and not node.standby]
     standby = [node.name for node in status.nodes if node.standby]
     offline = [node.name for node in status.nodes if not (node.online or node.is_unwanted)]
@@ -311,7 +332,7 @@ _COLOURS = (
 
 
 def coloured(text: str) -> str:
-    """The text with its telling words in colour."""
+    """Return the status text with its state keywords coloured."""
     codes = dict(_COLOURS)
     pattern = re.compile(
         "|".join(rf"(?<![\w-]){re.escape(word)}(?![\w-])" for word, _ in _COLOURS).replace(

@@ -6,16 +6,16 @@ import os
 import sys
 
 from crmd.client import Client
-from crmsh.caller.frame import Tool, ToolCall, run, stray_words
-from crmsh.caller.opening import acting_user, open_backend
-from crmsh.tools.live_elements import elements_at
-from manage.actions.leftovers import remove_node_everywhere
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from crmsh.invocation.cib_selection import acting_user, open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
+from crmsh.tools.xpath_queries import elements_at
+from manage.actions.cleanup_targets import remove_node_everywhere
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "crm_node",
-    "nodes of the cluster",
+    "show node names, ids and membership",
     (
         Option("name", ("-n", "--name"), "print this node's name"),
         Option("cluster-id", ("-i", "--cluster-id"), "print this node's id"),
@@ -23,10 +23,10 @@ TOOL = Tool(
         Option("partition", ("-p", "--partition"), "print the members of this node's partition"),
         Option("quorum", ("-q", "--quorum"), "print 1 with quorum, else 0"),
         Option("name-for-id", ("-N", "--name-for-id"), "print the name of the node with this id", REQUIRED, "ID"),
-        Option("remove", ("-R", "--remove"), "take a node out of the cluster (needs --force)", REQUIRED, "NAME"),
-        Option("force", ("-f", "--force"), "do it"),
-        Option("cluster", ("-C", "--corosync"), "accepted: ha.cf says which engine there is"),
-        Option("quiet", ("-Q", "--quiet"), "accepted: answers are the essentials"),
+        Option("remove", ("-R", "--remove"), "remove a node from the cluster (requires --force)", REQUIRED, "NAME"),
+        Option("force", ("-f", "--force"), "confirm --remove"),
+        Option("cluster", ("-C", "--corosync"), "ignored: ha.cf selects the cluster stack"),
+        Option("quiet", ("-Q", "--quiet"), "ignored: the output is always minimal"),
     ),
     words=True,
 )
@@ -35,7 +35,7 @@ NO_SUCH, UNSAFE = 105, 107
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
@@ -45,9 +45,9 @@ def _answer(call: ToolCall) -> int:
     if not chosen:
         raise UsageError("Must supply a command option: -n, -i, -l, -p, -q, -N ID or -R NAME")
     command = chosen[-1]
-    # An agent asks for its own name at every call: the environment of the executor tells it without the cluster.
+    # Agents often ask for the local node name. The executor provides it in the environment, which saves a query.
     if command == "name" and (name := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):  # noqa: SIM112
-        _tell_name(call, name)
+        _print_name(call, name)
         return 0
     if command == "remove":
         return _remove(call)
@@ -56,24 +56,24 @@ def _answer(call: ToolCall) -> int:
             return _from_nodes(command, call, client)
         state = client.state()
         if command == "name":
-            _tell_name(call, state.node)
+            _print_name(call, state.node)
         elif command == "quorum":
             if call.as_xml:
                 call.root.add("cluster-info", quorum=state.quorate)
-            call.say(f"{int(state.quorate)}\n")
+            call.print_text(f"{int(state.quorate)}\n")
         else:
             if call.as_xml:
                 listed = call.root.add("nodes")
                 for member in state.members:
                     listed.add("node", name=member, state="member")
-            call.say(" ".join(state.members) + "\n")
+            call.print_text(" ".join(state.members) + "\n")
     return 0
 
 
-def _tell_name(call: ToolCall, name: str) -> None:
+def _print_name(call: ToolCall, name: str) -> None:
     if call.as_xml:
         call.root.add("node-info", uname=name)
-    call.say(f"{name}\n")
+    call.print_text(f"{name}\n")
 
 
 def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
@@ -89,7 +89,7 @@ def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
             condition = "member" if name in state.members else "lost"
             if listed is not None:
                 listed.add("node", id=identifier, name=name, state=condition)
-            call.say(f"{identifier} {name} {condition}\n")
+            call.print_text(f"{identifier} {name} {condition}\n")
         return 0
     if command == "cluster-id":
         found = [node for node in nodes if node[1] == state.node]
@@ -100,16 +100,16 @@ def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
     identifier, name = found[0]
     if call.as_xml:
         call.root.add("node-info", nodeid=identifier, uname=name)
-    call.say(f"{identifier if command == 'cluster-id' else name}\n")
+    call.print_text(f"{identifier if command == 'cluster-id' else name}\n")
     return 0
 
 
 def _remove(call: ToolCall) -> int:
     name = call.given.get("remove")
     if call.given.words:
-        raise stray_words(call.given.words)  # whoever names two nodes would take both for removed
+        raise unexpected_arguments(call.given.words)  # a user who names two nodes would assume that both were removed
     if not call.given.has("force"):
-        raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to go on")
+        raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to proceed")
     remove_node_everywhere(open_backend(), name, force=True)
     return 0
 

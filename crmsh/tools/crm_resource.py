@@ -1,4 +1,4 @@
-"""`crm_resource`: list, locate, move, clean up resources; their parameters."""
+"""`crm_resource`: list, locate, move and clean up resources, and manage their parameters."""
 
 from __future__ import annotations
 
@@ -7,61 +7,68 @@ import sys
 
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import parent_of, tag_of, to_text
-from crmsh.caller.frame import Tool, ToolCall, run, stray_words
-from crmsh.caller.messages import write_message
-from crmsh.caller.opening import file_backend, open_backend
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.terminal_messages import write_message
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
 from crmsh.tools import crm_mon
-from crmsh.tools.resource_by_hand import by_hand
-from crmsh.tools.resource_cleanup import check_known, cleanup
-from crmsh.tools.resource_digests import digests
-from crmsh.tools.resource_failure import fail
-from crmsh.tools.resource_history import history
-from crmsh.tools.resource_moves import ban_resource, clear_resource, move
-from crmsh.tools.resource_values import delete_value, get_value, set_value, tell_value
+from crmsh.tools.crm_resource_cleanup import check_known, cleanup
+from crmsh.tools.crm_resource_digests import digests
+from crmsh.tools.crm_resource_fail import fail
+from crmsh.tools.crm_resource_move import ban_resource, clear_resource, move
+from crmsh.tools.crm_resource_operations import history
+from crmsh.tools.crm_resource_parameters import delete_value, get_value, print_value, set_value
+from crmsh.tools.resource_agent_actions import run_agent_action
 from ipc import exit_codes
 from manage.actions.constraint_listing import add_listing, listing
-from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.parameters import found_resource
-from manage.actions.restarting import Told, restart, restart_on, where_it_runs
-from manage.actions.waiting import OperationFailed
-from manage.agents.by_hand import operation_of
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.resource_parameters import find_resource_for_tool
+from manage.actions.resource_restart import RestartProgress, require_active_nodes, restart, restart_on
+from manage.actions.wait_idle import OperationFailed
+from manage.agents.manual_operations import operation_of
 from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
-from manage.backend import Backend, BackendError
-from manage.configuration.cluster_options import OF_DEVICES, OF_PRIMITIVES, options_text, options_xml
-from manage.configuration.plan import explanation_of
+from manage.cib_backend import Backend, BackendError
+from manage.common.durations import seconds
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
+from manage.common.xml_result import XmlTag
+from manage.configuration.option_listing import DEVICE_OPTION_LIST, PRIMITIVE_OPTION_LIST, options_text, options_xml
+from manage.configuration.predicted_actions import explanation_of
 from manage.configuration.sections import CONTAINERS
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.durations import seconds
-from manage.ground.envelope import XmlTag
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
-from manage.language.agents import full_name
-from manage.status.activity import active_nodes
-from manage.status.blocks import item_lines
-from manage.status.locating import find_views, location_lines, places_of
-from manage.status.options import ShowOptions
+from manage.language.agent_names import full_name
+from manage.status.display_options import ShowOptions
+from manage.status.queries import active_nodes
 from manage.status.reader import read_status
-from manage.status.reasons import Hindrance, reasons
+from manage.status.resource_location import find_views, location_lines, places_of
 from manage.status.resource_text import resource_item
+from manage.status.text_layout import item_lines
+from manage.status.why_not_running import Hindrance, reasons
 from manage.status.xml_output import add_resource
 
-_Q, _C, _L, _H, _O = "Queries", "Commands", "Location", "Past the cluster, on this node", "Options"
+_Q, _C, _L, _H, _O = (
+    "Queries",
+    "Commands",
+    "Location",
+    ("Running an agent on this node, bypassing the cluster"),
+    "Options",
+)
 _BY_HAND = ("validate", "force-check", "force-start", "force-stop", "force-promote", "force-demote")
 TOOL = Tool(
     "crm_resource",
-    "resources of the cluster",
+    "query and manage cluster resources",
     (
         Option("list", ("-L", "--list"), "print all resources with their state", section=_Q),
-        Option("list-raw", ("-l", "--list-raw"), "print the ids of all instances", section=_Q),
-        Option("list-cts", ("-c", "--list-cts"), "accepted as --list-raw", section=_Q),
+        Option("list-raw", ("-l", "--list-raw"), "print the ids of all resource instances", section=_Q),
+        Option("list-cts", ("-c", "--list-cts"), "same as --list-raw", section=_Q),
         Option("list-operations", ("-O", "--list-operations"), "print active operations", section=_Q),
         Option("list-all-operations", ("-o", "--list-all-operations"), "print all operations", section=_Q),
         Option("query-xml", ("-q", "--query-xml"), "print the configuration of a resource", section=_Q),
-        Option("query-xml-raw", ("-w", "--query-xml-raw"), "print it before templates", section=_Q),
+        Option("query-xml-raw", ("-w", "--query-xml-raw"), "print the configuration without expanding templates",
+               section=_Q),
         Option("locate", ("-W", "--locate"), "print where a resource runs", section=_Q),
         Option("constraints", ("-a", "--constraints"), "print the constraints of a resource", section=_Q),
-        Option("stack", ("-A", "--stack"), "print them with those of what they lead to", section=_Q),
-        Option("why", ("-Y", "--why"), "print why a resource runs or does not (with -N: there)", section=_Q),
+        Option("stack", ("-A", "--stack"), "like --constraints, but follow colocations recursively", section=_Q),
+        Option("why", ("-Y", "--why"), "explain why a resource is not running (on NODE, with -N)", section=_Q),
         Option("get-parameter", ("-g", "--get-parameter"), "print a parameter", REQUIRED, "NAME", section=_Q),
         Option("list-standards", ("--list-standards",), "print classes of agents", section=_Q),
         Option("list-ocf-providers", ("--list-ocf-providers",), "print ocf providers", section=_Q),
@@ -69,59 +76,75 @@ TOOL = Tool(
         Option("list-ocf-alternatives", ("--list-ocf-alternatives",), "print providers of TYPE", REQUIRED, "TYPE",
                section=_Q),
         Option("show-metadata", ("--show-metadata",), "print an agent's metadata", REQUIRED, "SPEC", section=_Q),
-        Option("cleanup", ("-C", "--cleanup"), "forget failures; of its group or clone, unless --force", section=_C),
-        Option("refresh", ("-R", "--refresh"), "forget the history and probe; as far as --cleanup reaches", section=_C),
-        Option("fail", ("-F", "--fail"), "let a resource count as failed on a node", section=_C),
+        Option("cleanup", ("-C", "--cleanup"), "clear the failures of a resource and its group or clone", section=_C),
+        Option("refresh", ("-R", "--refresh"), "clear the operation history and probe again", section=_C),
+        Option("fail", ("-F", "--fail"), "mark a resource as failed on a node", section=_C),
         Option("set-parameter", ("-p", "--set-parameter"), "set a parameter (with -v)", REQUIRED, "NAME", section=_C),
         Option("delete-parameter", ("-d", "--delete-parameter"), "remove a parameter", REQUIRED, "NAME", section=_C),
-        Option("move", ("-M", "--move"), "let a resource run elsewhere", section=_L),
-        Option("ban", ("-B", "--ban"), "keep a resource from a node", section=_L),
-        Option("clear", ("-U", "--clear"), "remove what move and ban made", section=_L),
-        Option("expired", ("-e", "--expired"), "clear: only what has expired", section=_L),
-        Option("lifetime", ("-u", "--lifetime"), "for how long (ISO 8601)", REQUIRED, "TIME", section=_L),
+        Option("move", ("-M", "--move"), "move a resource to another node", section=_L),
+        Option("ban", ("-B", "--ban"), "ban a resource from a node", section=_L),
+        Option("clear", ("-U", "--clear"), "remove the constraints created by --move and --ban", section=_L),
+        Option("expired", ("-e", "--expired"), "with --clear: remove only expired constraints", section=_L),
+        Option("lifetime", ("-u", "--lifetime"), "duration of the move or ban (ISO 8601)", REQUIRED, "TIME",
+               section=_L),
         Option("promoted", ("--promoted", "--master"), "for the promoted role only", section=_L),
         Option("wait", ("--wait",), "wait until the cluster is idle", section=_C),
-        Option("restart", ("--restart",), "stop a resource and start it again (with -N: there alone)", section=_C),
-        Option("delete", ("-D", "--delete"), "remove a resource from the configuration (with -t)", section=_C),
+        Option("restart", ("--restart",), "restart a resource (only on NODE, with -N)", section=_C),
+        Option("delete", ("-D", "--delete"), "remove a resource from the configuration (requires --resource-type)",
+               section=_C),
         Option("resource", ("-r", "--resource"), "the resource", REQUIRED, "RSC", section=_O),
-        Option("node", ("-N", "--node", "-H", "--host-uname"), "the node; refused where it would make no difference",
-               REQUIRED, "NODE", section=_O),
-        Option("recursive", ("--recursive",), "with --meta: what is placed with the resource too", section=_O),
-        Option("resource-type", ("-t", "--resource-type"), "delete: primitive, group, clone …", REQUIRED, "TYPE",
+        Option("node", ("-N", "--node", "-H", "--host-uname"),
+               "the node to act on; rejected by commands that are not node-specific", REQUIRED, "NODE", section=_O),
+        Option("recursive", ("--recursive",), "with --meta: also change colocated resources", section=_O),
+        Option("resource-type", ("-t", "--resource-type"),
+               "with --delete: the type of the resource (primitive, group, clone or bundle)", REQUIRED, "TYPE",
                section=_O),
-        Option("value", ("-v", "--parameter-value"), "the value", REQUIRED, "VALUE", section=_O),
-        Option("meta", ("-m", "--meta"), "a meta attribute instead of a parameter", section=_O),
-        Option("utilization", ("-z", "--utilization"), "a utilization attribute", section=_O),
-        Option("element", ("--element",), "an attribute of the resource's element", section=_O),
-        Option("operation", ("-n", "--operation"), "cleanup: only this operation", REQUIRED, "NAME", section=_O),
-        Option("interval", ("-I", "--interval"), "cleanup: only of this interval", REQUIRED, "TIME", section=_O),
-        Option("set-name", ("-s", "--set-name"), "only in the set of this id", REQUIRED, "ID", section=_O),
-        Option("nvpair", ("-i", "--nvpair"), "only the value of this id", REQUIRED, "ID", section=_O),
+        Option("value", ("-v", "--parameter-value"), "the value for --set-parameter", REQUIRED, "VALUE", section=_O),
+        Option("meta", ("-m", "--meta"), "select a meta attribute instead of a parameter", section=_O),
+        Option("utilization", ("-z", "--utilization"), "select a utilization attribute", section=_O),
+        Option("element", ("--element",), "act on an XML attribute of the resource's element instead of a parameter",
+               section=_O),
+        Option("operation", ("-n", "--operation"), "with --cleanup: only this operation", REQUIRED, "NAME", section=_O),
+        Option("interval", ("-I", "--interval"), "with --cleanup: only this interval", REQUIRED, "TIME", section=_O),
+        Option("set-name", ("-s", "--set-name"), "the id of the attribute set to use", REQUIRED, "ID", section=_O),
+        Option("nvpair", ("-i", "--nvpair"), "the id of the nvpair to use", REQUIRED, "ID", section=_O),
         Option("timeout", ("-T", "--timeout"), "how long to wait", REQUIRED, "TIME", section=_O),
-        Option("all", ("--all",), "with --list-options=fencing: the advanced ones too", section=_O),
-        Option("force", ("-f", "--force"), "do it in spite of doubts", section=_O),
+        Option("all", ("--all",), "with --list-options=fencing: include advanced options", section=_O),
+        Option("force", ("-f", "--force"), "skip safety checks (see below)", section=_O),
         Option("xml-file", ("-x", "--xml-file"), "work on the CIB in FILE", REQUIRED, "FILE", section=_O),
-        Option("quiet", ("-Q", "--quiet"), "print the essentials only", section=_O),
+        Option("quiet", ("-Q", "--quiet"), "print minimal output", section=_O),
         Option("digests", ("--digests",), "print the digests of a resource's parameters on a node", section=_Q),
-        Option("validate", ("--validate",), "let the agent check the parameters, on this node", section=_H),
-        Option("force-check", ("--force-check",), "run the agent's monitor here, past the cluster", section=_H),
-        Option("force-start", ("--force-start",), "run its start here, past the cluster", section=_H),
-        Option("force-stop", ("--force-stop",), "run its stop here, past the cluster", section=_H),
-        Option("force-promote", ("--force-promote",), "run its promote here, past the cluster", section=_H),
-        Option("force-demote", ("--force-demote",), "run its demote here, past the cluster", section=_H),
-        Option("list-options", ("--list-options",), "print meta attributes, or the parameters of all devices", REQUIRED,
+        Option("validate", ("--validate",), "run the agent's validate-all action", section=_H),
+        Option("force-check", ("--force-check",), "run the agent's monitor action", section=_H),
+        Option("force-start", ("--force-start",), "run the agent's start action", section=_H),
+        Option("force-stop", ("--force-stop",), "run the agent's stop action", section=_H),
+        Option("force-promote", ("--force-promote",), "run the agent's promote action", section=_H),
+        Option("force-demote", ("--force-demote",), "run the agent's demote action", section=_H),
+        Option("list-options", ("--list-options",), "list meta attributes or common fence device parameters", REQUIRED,
                "primitive|fencing", section=_Q),
-        Option("class", ("--class",), "for --validate and --force-* only", REQUIRED, "CLASS", section=_O),
-        Option("agent", ("--agent",), "for --validate and --force-* only", REQUIRED, "AGENT", section=_O),
-        Option("provider", ("--provider",), "for --validate and --force-* only", REQUIRED, "PROVIDER", section=_O),
-        Option("option", ("--option",), "for --validate and --force-* only", REQUIRED, "NAME=VALUE", section=_O),
+        Option("class", ("--class",), "agent class for --validate or --force-*", REQUIRED, "CLASS", section=_O),
+        Option("agent", ("--agent",), "agent name for --validate or --force-*", REQUIRED, "AGENT", section=_O),
+        Option("provider", ("--provider",), "agent provider for --validate or --force-*", REQUIRED, "PROVIDER",
+               section=_O),
+        Option("option", ("--option",), "agent parameter for --validate or --force-*", REQUIRED, "NAME=VALUE",
+               section=_O),
     ),
     words=True,
+    notes="""
+Effects of --force:
+  --cleanup, --refresh                 act only on the named resource, not on its group or clone
+  --constraints, --stack               list the constraints of the named resource, not of its group or clone
+  --set-parameter, --delete-parameter  change only the named resource, not its parent or members
+  --move                               create the constraint even if the resource already runs on that node
+  --delete                             delete the resource even if it is running
+  --force-start, --force-promote       run even if the resource is active elsewhere, which can corrupt data
+  all configuration changes            write even if this partition does not have a majority
+""",
 )  # fmt: skip
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
@@ -142,7 +165,7 @@ _ON_THIS_NODE = (
     "show-metadata",
 )
 _ABOUT_THE_STATUS = ("list", "list-raw", "list-cts", "locate", "why", "get-parameter", "digests", "restart", "fail")
-"""Those that would take a node that is not known for one where nothing runs."""
+"""Commands that must validate --node, because an unknown node would look like a node without resources."""
 _OF_AGENTS = ("class", "agent", "provider", "option")
 _PROMOTED = {True: "Promoted", False: ""}
 
@@ -151,7 +174,7 @@ def _answer(call: ToolCall) -> int:
     given = call.given
     by_hand = any(given.has(option) for option in _BY_HAND)
     if given.words and not by_hand and not given.has("digests"):
-        raise stray_words(given.words)
+        raise unexpected_arguments(given.words)
     if any(given.has(key) for key in _OF_AGENTS) and not (by_hand and not given.has("resource")):
         if given.has("resource"):
             raise UsageError("--class, --agent, and --provider cannot be used with -r/--resource")
@@ -183,14 +206,14 @@ def _answer(call: ToolCall) -> int:
 
 
 def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
-    """Refuse a node that an action can't heed: it would hit others than the one that is named."""
+    """Reject --node if the node is unknown, or if the command would ignore it and affect other nodes."""
     node = call.given.get("node")
     if not node:
         return
     if action in _FOR_ALL_NODES:
-        raise UsageError(f"--{action} is the same for all nodes: it can't be limited to {node} with --node")
+        raise UsageError(f"--{action} applies to all nodes: it cannot be limited to {node} with --node")
     if action in _ON_THIS_NODE and node.lower() != os.uname().nodename.lower():
-        raise UsageError(f"--{action} works on this machine alone: enter it on {node}")
+        raise UsageError(f"--{action} works only on the local machine: run it on {node}")
     if action in _ABOUT_THE_STATUS and node not in (each.name for each in read_status(backend.parsed()).nodes):
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
 
@@ -199,7 +222,7 @@ def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
 
 
 def _by_hand(call: ToolCall, backend: Backend) -> int:
-    return by_hand(call, backend)
+    return run_agent_action(call, backend)
 
 
 def _digests(call: ToolCall, backend: Backend) -> int:
@@ -226,13 +249,13 @@ def _list_raw(call: ToolCall, backend: Backend) -> int:
         listed = call.root.add("list", name="resource names", count=len(names))
         for name in names:
             listed.add("item", name, name="resource")
-    call.say("".join(f"{name}\n" for name in names) if found else "No resources are configured\n")
+    call.print_text("".join(f"{name}\n" for name in names) if found else "No resources are configured\n")
     return exit_codes.OK
 
 
 def _query_xml(call: ToolCall, backend: Backend) -> int:
     data = backend.parsed()
-    element = found_resource(WorkingCopy(data.root), call.given.get("resource"))
+    element = find_resource_for_tool(WorkingCopy(data.root), call.given.get("resource"))
     views = find_views(read_status(data).resources, element.get("id", ""))[:1]
     if call.as_xml:
         both = call.root.add("resource_config")
@@ -267,20 +290,25 @@ def _locate(call: ToolCall, backend: Backend) -> int:
 
 
 def _get_value(call: ToolCall, backend: Backend) -> int:
-    """With a node, a parameter is what the agent gets there, by the rules that hold. Others are alike on all nodes."""
+    """Print a resource parameter or attribute for --get-parameter.
+
+    With --node, rule-based agent parameters are evaluated for that node.
+    """
     given = call.given
     is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
     if not given.get("node") or not is_of_agent:
         return get_value(call, backend)
     data, name = backend.parsed(), given.get("get-parameter")
-    element = found_resource(WorkingCopy(data.root), given.get("resource"))
+    element = find_resource_for_tool(WorkingCopy(data.root), given.get("resource"))
     if element.tag != "primitive":
-        raise UsageError(f"--node: only a primitive has parameters on a node, and '{element.get('id')}' is none")
+        raise UsageError(
+            f"--node: only primitives have node-specific parameters, and '{element.get('id')}' is not a primitive"
+        )
     value = operation_of(data, given.get("resource"), "start", given.get("node")).parameters.get(name)
     if value is None:
         text = f"Attribute '{name}' not found for '{element.get('id')}' on {given.get('node')}"
         raise ActionError(exit_codes.NO_SUCH, text)
-    tell_value(call, name, value)
+    print_value(call, name, value)
     return exit_codes.OK
 
 
@@ -293,24 +321,24 @@ def _why(call: ToolCall, backend: Backend) -> int:
             where = [each.name for each in view.running_on()]
             if not node or node in where:
                 tag = listed.add("resource", id=view.id, running=bool(where), host=node or None)
-                _tell_why(call, tag, view.id, where, reasons(status, view, node))
+                _print_reasons(call, tag, view.id, where, reasons(status, view, node))
         return exit_codes.OK
-    name = found_resource(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
+    name = find_resource_for_tool(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
     where = [place for place, _ in places_of(data, name)]
     found = [reason for view in find_views(status.resources, name)[:1] for reason in reasons(status, view, node)]
     tag = call.root.add("reason", running=None if node else bool(where), running_on=node if node in where else None)
-    _tell_why(call, tag, name, where, found)
+    _print_reasons(call, tag, name, where, found)
     return exit_codes.OK
 
 
-def _tell_why(call: ToolCall, tag: XmlTag, name: str, where: list[str], found: list[Hindrance]) -> None:
+def _print_reasons(call: ToolCall, tag: XmlTag, name: str, where: list[str], found: list[Hindrance]) -> None:
     checks = {reason.attribute.replace("-", "__"): reason.value for reason in found if reason.attribute}
     tag.add("check", **{"id": name, **checks})
     if node := call.given.get("node"):
-        call.say(f"Resource {name} is {'' if node in where else 'not '}running on host {node}\n")
+        call.print_text(f"Resource {name} is {'' if node in where else 'not '}running on host {node}\n")
     else:
-        call.say(f"Resource {name} is {'running on ' + ', '.join(where) if where else 'not running'}\n")
-    call.say("".join(f"  * {reason.text}\n" for reason in found))
+        call.print_text(f"Resource {name} is {'running on ' + ', '.join(where) if where else 'not running'}\n")
+    call.print_text("".join(f"  * {reason.text}\n" for reason in found))
 
 
 def _constraints(call: ToolCall, backend: Backend) -> int:
@@ -324,8 +352,8 @@ def _constraints(call: ToolCall, backend: Backend) -> int:
 
 
 def _constrained(copy: WorkingCopy, call: ToolCall) -> str:
-    """The resource whose constraints are meant: what contains the one that is named, unless forced."""
-    element = found_resource(copy, call.given.get("resource"))
+    """Return the resource whose constraints to list: the outermost parent or, with --force, the resource itself."""
+    element = find_resource_for_tool(copy, call.given.get("resource"))
     while not call.given.has("force") and (parent := parent_of(element)) is not None and parent.tag in CONTAINERS:
         element = parent
     return element.get("id", "")
@@ -333,7 +361,7 @@ def _constrained(copy: WorkingCopy, call: ToolCall) -> str:
 
 def _agents(call: ToolCall, backend: Backend) -> int:
     if call.given.has("list-standards"):
-        # pcs looks through all of these for 'IPaddr2', and takes what is there once only; 'crm ra classes' has them all
+        # Omit the heartbeat class: pcs resolves a name such as IPaddr2 only if it is unique across all classes.
         names = [name for name in standards() if name != "heartbeat"]
         listed, each = call.root.add("list", name="standards", count=len(names)), "item"
     elif call.given.has("list-ocf-providers"):
@@ -349,7 +377,7 @@ def _agents(call: ToolCall, backend: Backend) -> int:
         listed, each = call.root.add("providers", for_=kind), "provider"
     for name in names:
         listed.add(each, name)
-    call.say("".join(f"{name}\n" for name in names))
+    call.print_text("".join(f"{name}\n" for name in names))
     return exit_codes.OK
 
 
@@ -363,7 +391,7 @@ def _metadata(call: ToolCall, backend: Backend) -> int:
     except BackendError as error:
         if error.rc != exit_codes.DISCONNECT:
             raise
-        # Programs that edit a file ask too, where there is no cluster.
+        # Programs that edit a CIB file also need metadata, possibly without a running cluster.
         standard, _, rest = agent.partition(":")
         provider, _, kind = rest.rpartition(":")
         text = metadata_text(standard, provider, kind)
@@ -372,7 +400,7 @@ def _metadata(call: ToolCall, backend: Backend) -> int:
     described = (as_device(text) if agent.startswith("stonith:") else text).decode()
     if call.as_xml:
         call.root.add("metadata").raw = described
-    call.say(described)
+    call.print_text(described)
     return exit_codes.OK
 
 
@@ -390,10 +418,10 @@ def _wait(call: ToolCall, backend: Backend) -> int:
 
 def _restart(call: ToolCall, backend: Backend) -> int:
     given, copy, force = call.given.get("resource"), read_copy(backend), call.given.has("force")
-    name, node = found_resource(copy, given).get("id", ""), call.given.get("node")
-    before = where_it_runs(copy, given, node)
+    name, node = find_resource_for_tool(copy, given).get("id", ""), call.given.get("node")
+    before = require_active_nodes(copy, given, node)
     node = node or (before[0] if given != name else "")
-    tell = _tell_failure if call.given.has("quiet") else _tell
+    tell = _print_failure if call.given.has("quiet") else _print_progress
     if node:
         restart_on(backend, given, node, tell, force=force, limit_ms=_limit_ms(call))
     else:
@@ -407,13 +435,13 @@ def _restart(call: ToolCall, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _tell(told: Told) -> None:
+def _print_progress(told: RestartProgress) -> None:
     write_message(sys.stderr, "WARNING" if isinstance(told, OperationFailed) else "INFO", told.text)
 
 
-def _tell_failure(told: Told) -> None:
+def _print_failure(told: RestartProgress) -> None:
     if isinstance(told, OperationFailed):
-        _tell(told)
+        _print_progress(told)
 
 
 def _delete(call: ToolCall, backend: Backend) -> int:
@@ -422,7 +450,7 @@ def _delete(call: ToolCall, backend: Backend) -> int:
         raise UsageError("Must supply the resource's type with -t: primitive, group, clone or bundle")
 
     def change(copy: WorkingCopy) -> None:
-        element = found_resource(copy, name)
+        element = find_resource_for_tool(copy, name)
         if tag_of(element) != kind:
             raise ActionError(exit_codes.USAGE, f"'{name}' is a {tag_of(element)}, not a {kind}")
         copy.delete([name], call.given.has("force"))
@@ -433,14 +461,14 @@ def _delete(call: ToolCall, backend: Backend) -> int:
 
 def _list_options(call: ToolCall, backend: Backend) -> int:
     kind = call.given.get("list-options")
-    listed = {"primitive": OF_PRIMITIVES, "fencing": OF_DEVICES}.get(kind)
+    listed = {"primitive": PRIMITIVE_OPTION_LIST, "fencing": DEVICE_OPTION_LIST}.get(kind)
     if listed is None:
         raise UsageError(f"Error parsing option --list-options: '{kind}' is not known, expected primitive or fencing")
     if call.as_xml:
         call.root.below.append(options_xml(listed))
         return exit_codes.OK
-    if listed is OF_DEVICES:
-        call.say(options_text(listed, everything=call.given.has("all")))
+    if listed is DEVICE_OPTION_LIST:
+        call.print_text(options_text(listed, everything=call.given.has("all")))
         return exit_codes.OK
     call.write("Primitive meta-attributes\n\n")
     for each in RESOURCE_META:

@@ -1,4 +1,4 @@
-"""`crm_rule`: say whether rules of the configuration are in effect at a time."""
+"""`crm_rule`: check whether date rules are in effect at a given time."""
 
 from __future__ import annotations
 
@@ -8,26 +8,26 @@ from datetime import tzinfo
 
 from cib.tree.rules import parse_date_condition
 from cib.values.dates import parse_instant
-from cib.values.element import Element
 from cib.values.rules import AFTER, BEFORE, MALFORMED, RuleContext, compare_with_date
 from cib.values.scalars import ValueFormatError
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
-from crmsh.caller.opening import open_backend
+from cib.values.xml_element_interface import Element
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, Parsed, UsageError
-from pengine.local_zone import zone_here
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
+from manage.common.tool_error import Failure
+from pengine.local_timezone import process_zone
 
 _M, _D = "Modes", "Data"
 TOOL = Tool(
     "crm_rule",
-    "say whether rules are in effect",
+    "check whether rules are in effect",
     (
         Option("check", ("-c", "--check"), "check the rules that --rule names", section=_M),
-        Option("xml-text", ("-X", "--xml-text"), "look into TEXT (- is standard input) instead of the CIB", REQUIRED,
-               "TEXT", section=_D),
-        Option("date", ("-d", "--date"), "at this time instead of now", REQUIRED, "DATE", section=_D),
+        Option("xml-text", ("-X", "--xml-text"), "use the XML in TEXT (- is standard input) instead of the CIB",
+               REQUIRED, "TEXT", section=_D),
+        Option("date", ("-d", "--date"), "check the rules at this time instead of now", REQUIRED, "DATE", section=_D),
         Option("rule", ("-r", "--rule"), "the rule's id; may be given several times", REQUIRED, "ID", section=_D),
     ),
     words=True,
@@ -35,7 +35,7 @@ TOOL = Tool(
 
 
 class _Undecided(Exception):
-    """Nobody can say whether the rule is in effect."""
+    """Raised when it cannot be determined whether a rule is in effect."""
 
     def __init__(self, rc: int, reason: str) -> None:
         super().__init__(reason)
@@ -43,7 +43,11 @@ class _Undecided(Exception):
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; the status is that of the last rule: 0 in effect, 110 expired, 111 not yet in effect."""
+    """Run crm_rule.
+
+    The exit code describes the last rule checked: 0 if it is in effect, 110 if it has expired, or 111 if it is not yet
+    in effect.
+    """
     return run(TOOL, argv, _answer)
 
 
@@ -53,14 +57,14 @@ def _answer(call: ToolCall) -> int:
         raise UsageError("No mode operation given")
     if not given.has("rule"):
         raise UsageError("--check requires use of --rule=")
-    zone = zone_here()
+    zone = process_zone()
     context = RuleContext(now=_now(given, zone), zone=zone)
     root = _document(call)
     code = exit_codes.OK
     for name in given.all("rule"):
         try:
             code, text = _check(root, name, context)
-            call.say(f"Rule {name} {text}\n")
+            call.print_text(f"Rule {name} {text}\n")
         except _Undecided as undecided:
             code = undecided.rc
             error = f"Could not determine whether rule {name} is in effect: {undecided.reason}"
@@ -96,7 +100,7 @@ def _document(call: ToolCall) -> Element:
 
 
 def _check(root: Element, name: str, context: RuleContext) -> tuple[int, str]:
-    """Return exit code and sentence for a rule; only a single condition about dates has an answer without a node."""
+    """Return the exit code and message for a rule. Only rules with exactly one date expression are supported."""
     rule = next((element for element in root.iter("rule") if element.get("id") == name), None)
     if rule is None:
         raise _Undecided(exit_codes.NO_SUCH, "Rule not found")
@@ -107,7 +111,7 @@ def _check(root: Element, name: str, context: RuleContext) -> tuple[int, str]:
         raise _Undecided(exit_codes.UNIMPLEMENTED, reason)
     pattern = conditions[0].find("date_spec")
     if pattern is not None and pattern.get("years") is None:
-        # Whatever returns each year is never over, nor is it still to come.
+        # A condition that recurs every year is neither expired nor pending.
         raise _Undecided(exit_codes.UNIMPLEMENTED, "Rule must either not use date_spec, or use date_spec with years=")
     condition = parse_date_condition(conditions[0], context.zone)
     order = compare_with_date(condition, context)

@@ -1,4 +1,4 @@
-"""`crm_shadow`: configurations to try changes in, which leave the cluster as it is until they are committed."""
+"""`crm_shadow`: manage shadow CIBs, in which changes can be tested before they are committed to the cluster."""
 
 from __future__ import annotations
 
@@ -13,45 +13,45 @@ from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse, serialise_pretty
-from cib.typed.initial import empty_document
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import file_backend, open_backend
-from crmsh.caller.shadow_copies import make_shadow_directory, shadow_path
+from cib.typed_views.empty_cib import empty_document
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_path
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from ipc.whole_files import read_whole
-from manage.backend import Backend, BackendError
-from manage.ground.envelope import finish
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
-from manage.patch_text import patch_lines
+from ipc.files.atomic_write import read_whole
+from manage.cib_backend import Backend, BackendError
+from manage.cib_patch_formatting import patch_lines
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
+from manage.common.xml_result import finish
 
 _Q, _C, _A = "Queries", "Commands", "Additional options"
 TOOL = Tool(
     "crm_shadow",
-    "try changes of the configuration in a copy of it",
+    "test configuration changes in a shadow CIB",
     (
-        Option("which", ("-w", "--which"), "print the name of the copy in use (CIB_shadow)", section=_Q),
-        Option("display", ("-p", "--display"), "print its content", section=_Q),
-        Option("diff", ("-d", "--diff"), "print how it differs from the cluster's configuration", section=_Q),
-        Option("file", ("-F", "--file"), "print where its file is", section=_Q),
-        Option("create", ("-c", "--create"), "make a copy of the cluster's CIB", REQUIRED, "NAME", section=_C),
-        Option("create-empty", ("-e", "--create-empty"), "make one with an empty CIB", REQUIRED, "NAME", section=_C),
-        Option("commit", ("-C", "--commit"), "let the cluster have the configuration of the copy", REQUIRED, "NAME",
+        Option("which", ("-w", "--which"), "print the name of the active shadow CIB (CIB_shadow)", section=_Q),
+        Option("display", ("-p", "--display"), "print the active shadow CIB", section=_Q),
+        Option("diff", ("-d", "--diff"), "compare the active shadow CIB with the live CIB", section=_Q),
+        Option("file", ("-F", "--file"), "print the path of the active shadow CIB", section=_Q),
+        Option("create", ("-c", "--create"), "create a shadow copy of the live CIB", REQUIRED, "NAME", section=_C),
+        Option("create-empty", ("-e", "--create-empty"), "create an empty shadow CIB", REQUIRED, "NAME", section=_C),
+        Option("commit", ("-C", "--commit"), "apply a shadow CIB's configuration to the cluster", REQUIRED, "NAME",
                section=_C),
-        Option("delete", ("-D", "--delete"), "remove a copy", REQUIRED, "NAME", section=_C),
-        Option("edit", ("-E", "--edit"), "open the copy in use in your EDITOR", section=_C),
-        Option("reset", ("-r", "--reset"), "copy the cluster's CIB into it again", REQUIRED, "NAME", section=_C),
-        Option("switch", ("-s", "--switch"), "use another copy", REQUIRED, "NAME", section=_C),
-        Option("force", ("-f", "--force"), "do what overwrites or removes something", section=_A),
-        Option("batch", ("-b", "--batch"), "start no shell", section=_A),
-        Option("all", ("-a", "--all"), "commit: the whole CIB, with its status", section=_A),
-        Option("validate-with", ("-v", "--validate-with"), "create-empty: the schema that it claims", REQUIRED,
-               "SCHEMA", section=_A),
+        Option("delete", ("-D", "--delete"), "delete a shadow CIB", REQUIRED, "NAME", section=_C),
+        Option("edit", ("-E", "--edit"), "open the active shadow CIB in $EDITOR", section=_C),
+        Option("reset", ("-r", "--reset"), "overwrite a shadow CIB with the live CIB", REQUIRED, "NAME", section=_C),
+        Option("switch", ("-s", "--switch"), "switch to another shadow CIB", REQUIRED, "NAME", section=_C),
+        Option("force", ("-f", "--force"), "confirm a command that overwrites or deletes", section=_A),
+        Option("batch", ("-b", "--batch"), "do not start a new shell", section=_A),
+        Option("all", ("-a", "--all"), "with --commit: also replace the status section", section=_A),
+        Option("validate-with", ("-v", "--validate-with"), "with --create-empty: the schema to use", REQUIRED, "SCHEMA",
+               section=_A),
     ),
     usage="query|command [options]",
 )  # fmt: skip
 NAMED = ("create", "create-empty", "commit", "delete", "reset", "switch")
-"""Commands that name the copy they are for; all others are for the one in use."""
+"""Commands that take a shadow name. The others use the active shadow CIB."""
 COMMANDS = frozenset({*NAMED, "which", "display", "diff", "file", "edit"})
 
 
@@ -62,22 +62,22 @@ def main(argv: list[str] | None = None) -> int:
 
 def _answer(call: ToolCall) -> int:
     try:
-        return _carry_out(call)
+        return _execute(call)
     except Failure as error:
         if not call.as_xml or isinstance(error, BackendError):
             raise
-        # Its sentences belong together, so they are one error.
+        # Keep a multi-line message in a single XML error element.
         sys.stdout.write(finish(call.root, error.rc, [f"{TOOL.name}: {error.text}"]))
         call.whole = True
         return error.rc
 
 
-def _carry_out(call: ToolCall) -> int:
+def _execute(call: ToolCall) -> int:
     command = next((key for key, _ in reversed(call.given.given) if key in COMMANDS), "")
     if not command:
         raise UsageError("a query or command is needed, such as --which or --create NAME (see --help)")
     if command in NAMED:
-        return _commanded(call, command, _checked(call.given.get(command)))
+        return _run_named_command(call, command, _checked(call.given.get(command)))
     name = _in_use()
     if not name:
         raise Failure(exit_codes.NO_SUCH, "No active shadow configuration defined")
@@ -90,7 +90,7 @@ def _carry_out(call: ToolCall) -> int:
     return _edit(name) if command == "edit" else _diff(call, name)
 
 
-def _commanded(call: ToolCall, command: str, name: str) -> int:
+def _run_named_command(call: ToolCall, command: str, name: str) -> int:
     if command == "create-empty":
         _create_empty(call, name)
     elif command in ("create", "reset"):
@@ -101,13 +101,13 @@ def _commanded(call: ToolCall, command: str, name: str) -> int:
         return _delete(call, name)
     else:
         _content(name)
-    return _begin(call, name, switch=command == "switch")
+    return _activate(call, name, switch=command == "switch")
 
 
 def _checked(name: str) -> str:
-    """The name of a copy, which is a part of its file's. Raises UsageError."""
+    """Return a shadow name after checking that it is valid in a file name. Raise UsageError if not."""
     if not name or "/" in name or "\0" in name:
-        raise UsageError(f"'{name}' can't be the name of a shadow configuration: expected one without '/'")
+        raise UsageError(f"invalid shadow name '{name}': it must not be empty or contain '/'")
     return name
 
 
@@ -117,7 +117,7 @@ def _checked(name: str) -> str:
 def _show_name(call: ToolCall, name: str) -> int:
     if call.as_xml:
         call.root.add("shadow", instance=name)
-    call.say(f"{name}\n")
+    call.print_text(f"{name}\n")
     return exit_codes.OK
 
 
@@ -125,7 +125,7 @@ def _show_file(call: ToolCall, name: str) -> int:
     path = shadow_path(name)
     if call.as_xml:
         call.root.add("shadow", instance=name, file=path)
-    call.say(f"{path}\n")
+    call.print_text(f"{path}\n")
     return exit_codes.OK
 
 
@@ -133,7 +133,7 @@ def _display(call: ToolCall, name: str) -> int:
     text = _document(_content(name), str(shadow_path(name))).to_bytes().decode()
     if call.as_xml:
         call.root.add("shadow", instance=name).add("content").raw = text
-    call.say(text)
+    call.print_text(text)
     return exit_codes.OK
 
 
@@ -147,12 +147,12 @@ def _diff(call: ToolCall, name: str) -> int:
     patch = Patch(changes, active.version, shadow.version)
     if shown is not None:
         shown.add("xml-patchset").raw = serialise_pretty(parse(patch.to_xml())).decode()
-    call.say("".join(f"{line}\n" for line in patch_lines(patch)))
+    call.print_text("".join(f"{line}\n" for line in patch_lines(patch)))
     return exit_codes.ERROR
 
 
 def _edit(name: str) -> int:
-    """Let the user's editor have the file; what comes out of it must be a CIB."""
+    """Open a shadow CIB in the user's editor, then check that it still parses."""
     _content(name)
     path = shadow_path(name)
     editor = os.environ.get("EDITOR") or "vi"
@@ -161,7 +161,7 @@ def _edit(name: str) -> int:
     except (OSError, ValueError) as error:
         raise Failure(exit_codes.SYSTEM_ERROR, f"Could not start the editor '{editor}' (EDITOR): {error}") from None
     if code:
-        raise Failure(exit_codes.ERROR, f"The editor '{editor}' ended with status {code}")
+        raise Failure(exit_codes.ERROR, f"The editor '{editor}' exited with status {code}")
     _document(_content(name), str(path))
     return exit_codes.OK
 
@@ -177,7 +177,7 @@ def _create_empty(call: ToolCall, name: str) -> None:
         raise UsageError(f"there is no schema '{schema}', expected one of {', '.join(schema_names())}")
     document.root.set("validate-with", schema)
     _write(name, document.to_bytes())
-    call.say(f"Created new {schema} configuration\n")
+    call.print_text(f"Created new {schema} configuration\n")
 
 
 def _copy(call: ToolCall, name: str, *, reset: bool) -> None:
@@ -185,19 +185,19 @@ def _copy(call: ToolCall, name: str, *, reset: bool) -> None:
         _refuse_existing(call, name)
     elif not call.given.has("force"):
         if _in_use() != name:
-            raise _danger("reset", "overwrites", "shadow file", name)
+            raise _force_required("reset", "overwrites", "shadow file", name)
         _content(name)
     _write(name, _active_content())
 
 
 def _commit(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
-        raise _danger("commit", "overwrites", "cluster", name)
+        raise _force_required("commit", "overwrites", "cluster", name)
     content = _content(name)
     active = _active()
     section = "" if call.given.has("all") else "configuration"
     try:
-        # --force says that the loss is meant; it does not let a partition without quorum write.
+        # --force only confirms the overwrite. It does not allow a write without quorum.
         active.apply([Request("replace", section, xml=content)])
     except BackendError as error:
         text = f"Could not commit shadow instance '{name}' to the CIB: {error.text}"
@@ -207,7 +207,7 @@ def _commit(call: ToolCall, name: str) -> int:
 
 def _delete(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
-        raise _danger("delete", "removes", "shadow file", name)
+        raise _force_required("delete", "removes", "shadow file", name)
     try:
         shadow_path(name).unlink(missing_ok=True)
     except OSError as error:
@@ -218,8 +218,8 @@ def _delete(call: ToolCall, name: str) -> int:
     return exit_codes.OK
 
 
-def _begin(call: ToolCall, name: str, *, switch: bool) -> int:
-    """Let the user work on the copy: in a shell where it is in use, or by saying how. Returns the shell's status."""
+def _activate(call: ToolCall, name: str, *, switch: bool) -> int:
+    """Start a shell that uses the shadow CIB and return its exit status, or print how to select the shadow CIB."""
     if not call.given.has("batch") and not call.as_xml and sys.stdin.isatty():
         return _shell(call, name)
     lead = (
@@ -231,9 +231,9 @@ def _begin(call: ToolCall, name: str, *, switch: bool) -> int:
 
 def _shell(call: ToolCall, name: str) -> int:
     shell = os.environ.get("SHELL") or "/bin/sh"
-    # Without its start files, which would set the prompt that tells where one is.
+    # Skip the start-up files, which would overwrite the shadow prompt.
     options = ["--norc", "--noprofile"] if os.path.basename(shell) == "bash" else []
-    call.say(f"This shell works on the shadow configuration {name}; leave it with Ctrl+D\n")
+    call.print_text(f"This shell works on the shadow configuration {name}; leave it with Ctrl+D\n")
     sys.stdout.flush()
     environment = {**os.environ, "CIB_shadow": name, "PS1": f"shadow[{name}] # "}
     try:
@@ -245,19 +245,19 @@ def _shell(call: ToolCall, name: str) -> int:
 def _instruct(call: ToolCall, text: str) -> None:
     if call.as_xml:
         call.root.add("instruction", text)
-    call.say(f"{text}\n")
+    call.print_text(f"{text}\n")
 
 
 # --- the active CIB and the copies
 
 
 def _in_use() -> str:
-    """The copy that the environment names; empty: none."""
+    """Return the shadow name in CIB_shadow, or ""."""
     return os.environ.get("CIB_shadow", "")  # noqa: SIM112
 
 
 def _active() -> Backend:
-    """Where the cluster's CIB is: CIB_file, or the cluster of this node; never a copy. Raises Failure."""
+    """Open CIB_file or the live CIB, ignoring CIB_shadow. Raise Failure if the file does not exist."""
     environment = {key: value for key, value in os.environ.items() if key != "CIB_shadow"}
     path = environment.get("CIB_file")
     if path and path != "-" and not os.path.exists(path):
@@ -270,7 +270,7 @@ def _active_content() -> bytes:
 
 
 def _content(name: str) -> bytes:
-    """What a copy holds. Raises Failure."""
+    """Return the contents of a shadow CIB. Raise Failure if it cannot be read."""
     try:
         return read_whole(shadow_path(name))
     except OSError as error:
@@ -283,7 +283,7 @@ def _write(name: str, data: bytes) -> None:
     try:
         make_shadow_directory()
     except OSError as error:
-        text = f"Could not make {path.parent}: {error.strerror}; CIB_shadow_dir can name another directory"
+        text = f"Could not create {path.parent}: {error.strerror}; set CIB_shadow_dir to use another directory"
         raise Failure(exit_codes.CANNOT_CREATE, text) from None
     file_backend(str(path)).write(data)
 
@@ -298,8 +298,8 @@ def _refuse_existing(call: ToolCall, name: str) -> None:
         raise Failure(exit_codes.CANNOT_CREATE, text)
 
 
-def _danger(command: str, does: str, victim: str, name: str) -> Failure:
-    """The refusal of what can't be undone, unless --force says that it is meant."""
+def _force_required(command: str, does: str, victim: str, name: str) -> Failure:
+    """Return the error for a destructive command that was given without --force."""
     what = "active cluster configuration" if victim == "cluster" else f"specified {victim}"
     lines = [f"The {command} command {does} the {what}."]
     active = _in_use()

@@ -1,4 +1,4 @@
-"""`crm_simulate`: what the cluster would do in a situation, without doing it."""
+"""`crm_simulate`: show what the cluster would do in a given state, without changing anything."""
 
 from __future__ import annotations
 
@@ -6,51 +6,51 @@ import sys
 import time
 from collections.abc import Callable
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.errors import CibError
 from cib.tree.xml import Element, serialise_pretty
 from cib.values.dates import parse_instant
 from cib.values.scalars import ValueFormatError, leading_integer
-from crmsh.caller.frame import ToolCall, run
-from crmsh.caller.opening import file_backend, open_backend
-from crmsh.tools.simulation_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
+from crmsh.invocation.cib_selection import file_backend, open_backend
+from crmsh.invocation.tool_runner import ToolCall, run
+from crmsh.tools.crm_simulate_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
 from ipc import exit_codes
-from ipc.modes import private
-from manage.backend import FileBackend
-from manage.ground.failure import Failure
-from manage.ground.packing import packed, read_file
-from manage.simulation.details import Details
-from manage.simulation.document import read_document
-from manage.simulation.explanation import explain
-from manage.simulation.injection import inject
-from manage.simulation.profile import profile
-from manage.simulation.status_document import write_changes
-from manage.simulation.summary import summarize
-from manage.simulation.text import TextWriter
+from ipc.files.permissions import private
+from manage.cib_backend import FileBackend
+from manage.common.compression import packed, read_file
+from manage.common.tool_error import Failure
+from manage.simulation.attributes_and_failures import Details
+from manage.simulation.event_injection import inject
+from manage.simulation.input_cib import read_document
+from manage.simulation.placement_explanation import explain
+from manage.simulation.scheduler_profiling import profile
+from manage.simulation.status_updates import write_changes
+from manage.simulation.text_output import TextWriter
+from manage.simulation.transition_summary import summarize
 from manage.simulation.xml_output import XmlWriter
-from manage.status.reader import outline_of
-from pengine.collector import paused_collector
-from pengine.document.state import ClusterState
+from manage.status.reader import simulation_status
+from pengine.document.cluster_state import ClusterState
+from pengine.gc_pause import paused_gc
 from pengine.graph import Graph
-from pengine.local_zone import zone_here
-from pengine.run.working import Cluster
+from pengine.local_timezone import process_zone
 from pengine.scheduler import decide
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.transition.graph_dot import graph_to_dot
 from pengine.transition.graph_xml import graph_to_xml
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 
-# What `crm_simulate` reads and writes: files, standard streams, the CIB that its environment names.
+# Input and output: files, standard streams and the CIB selected by the environment.
 
 
 Store = Callable[[Element], None]
-"""Puts a document into the place of another."""
+"""A function that writes a document back to its source."""
 
 
 def read(source: str) -> bytes:
-    """Return the bytes of a source, unpacked. Raises Failure."""
+    """Return the decompressed CIB from the input that the command line selected. Raise Failure if it cannot be read."""
     if source == LIVE:
         return open_backend().read()
     if source == STANDARD_INPUT:
@@ -59,14 +59,14 @@ def read(source: str) -> bytes:
 
 
 def name_of(source: str) -> str:
-    """Return what people are told of a source."""
+    """Return the name of the CIB input for use in messages."""
     return {LIVE: "the cluster's CIB", STANDARD_INPUT: "standard input"}.get(source, source)
 
 
 def place_to_write_back(source: str) -> Store:
-    """Return what puts a document in the place of the one that was read.
+    """Return a function that writes the simulation's result back to the CIB input.
 
-    Raises Failure where that is the running cluster: a simulation does not change it.
+    Raise Failure for the live CIB, which a simulation never changes.
     """
     backend = file_backend(source) if source != LIVE else open_backend()
     if not isinstance(backend, FileBackend):
@@ -114,17 +114,17 @@ def main(argv: list[str] | None = None) -> int:
 
 def _answer(call: ToolCall) -> int:
     arguments = Arguments(call.given)
-    call.pass_over([] if arguments.explain else call.given.words)
-    _tell(call, arguments.unread)
+    call.warn_ignored([] if arguments.explain else call.given.words)
+    _report_warnings(call, arguments.unread)
     writer = _writer(call, arguments)
     if arguments.profile:
         writer.timings(profile(arguments.profile, arguments.repeat))
         return _finish(writer, exit_codes.OK)
     store = _place_to_write_back(arguments)
     root, warnings = read_document(name_of(arguments.source), read(arguments.source))
-    _tell(call, warnings)
+    _report_warnings(call, warnings)
     try:
-        with paused_collector():
+        with paused_gc():
             code = _Simulation(call, arguments, writer, root).run()
     except CibError as error:
         raise Failure(error.rc, f"{arguments.source or 'the document'}: {error}") from error
@@ -142,7 +142,7 @@ def _place_to_write_back(arguments: Arguments) -> Store | None:
 
 
 def _keeps_document(call: ToolCall, arguments: Arguments) -> bool:
-    """Say whether the document is needed after the simulation."""
+    """Return whether crm_simulate still needs the CIB XML after the simulation."""
     return arguments.in_place or bool(arguments.save_output) or _wants_details(call, arguments)
 
 
@@ -162,8 +162,8 @@ def _finish(writer: TextWriter | XmlWriter, code: int) -> int:
     return code
 
 
-def _tell(call: ToolCall, sentences: list[str]) -> None:
-    """Tell what is no answer: on standard error, in XML among the errors."""
+def _report_warnings(call: ToolCall, sentences: list[str]) -> None:
+    """Report warnings on standard error, or in the error list of the XML output."""
     if call.as_xml:
         call.errors += sentences
     else:
@@ -171,7 +171,7 @@ def _tell(call: ToolCall, sentences: list[str]) -> None:
 
 
 class _Simulation:
-    """One run: what is put into a document, what is decided, what comes of it."""
+    """One simulation: inject events into a CIB, run the scheduler and simulate the transition."""
 
     def __init__(self, call: ToolCall, arguments: Arguments, writer: TextWriter | XmlWriter, root: Element) -> None:
         self._call = call
@@ -184,10 +184,10 @@ class _Simulation:
         self._cluster = self._cluster_of(state)
 
     def run(self) -> int:
-        """Write the answer and all files but the document at the end; return the exit status."""
+        """Run the simulation, write all output except the final CIB, and return the exit status."""
         arguments, writer = self._arguments, self._writer
         writer.clock(self._clock)
-        writer.current_status(outline_of(self._root, self._cluster), self._details())
+        writer.current_status(simulation_status(self._root, self._cluster), self._details())
         self._change(self._root)
         if not arguments.decide:
             return exit_codes.OK
@@ -208,7 +208,7 @@ class _Simulation:
     def _read(self) -> ClusterState:
         arguments = self._arguments
         as_run = arguments.as_pacekeeper or (arguments.source == LIVE and is_of_pacekeeper(self._root))
-        return unpack_element(self._root, zone_here(), as_run=as_run)
+        return unpack_element(self._root, process_zone(), as_run=as_run)
 
     def _cluster_of(self, state: ClusterState) -> Cluster:
         return read_cluster(state, self._now, sanitized=True)
@@ -224,7 +224,7 @@ class _Simulation:
         done, problems = inject(document, self._cluster, injections)
         self._writer.modifications(injections, done)
         self._writer.clock(self._clock)
-        _tell(self._call, problems)
+        _report_warnings(self._call, problems)
         self._cluster = self._cluster_of(self._read())
 
     def _simulate(self, graph: Graph) -> int:
@@ -235,10 +235,10 @@ class _Simulation:
         if _keeps_document(self._call, self._arguments):
             write_changes(self._root, simulation.changes)
             details = self._details()
-        self._writer.revised_status(outline_of(self._root, self._cluster_of(simulation.state)), details)
+        self._writer.revised_status(simulation_status(self._root, self._cluster_of(simulation.state)), details)
         if simulation.complete:
             return exit_codes.OK
-        _tell(self._call, ["Transition failed: terminated", "An invalid transition was produced"])
+        _report_warnings(self._call, ["Transition failed: terminated", "An invalid transition was produced"])
         return exit_codes.ERROR
 
     def _details(self) -> Details | None:
@@ -259,7 +259,7 @@ def _now(arguments: Arguments, state: ClusterState) -> int:
 
 
 def _clock(arguments: Arguments, state: ClusterState) -> str:
-    """Return the sentence that says which time it is taken to be; empty where it is the present."""
+    """Return the line that reports the simulated time, or "" if the current time is used."""
     if arguments.date is not None:
         return f"Setting effective cluster time: {arguments.date}"
     recorded = leading_integer(state.attributes.get("execution-date"))

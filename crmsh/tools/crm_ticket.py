@@ -5,16 +5,16 @@ from __future__ import annotations
 import sys
 
 from cib.tree.xml import Element, MalformedXml, children, descendants, new_element, parse_xml, to_text
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.actions.tickets import change_ticket, forget_ticket
-from manage.backend import Backend
-from manage.ground.envelope import XmlTag
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, Parsed, UsageError
-from manage.ground.packing import read_file
-from manage.status.blocks import when
+from manage.actions.tickets import change_ticket, delete_ticket_state
+from manage.cib_backend import Backend
+from manage.common.compression import read_file
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
+from manage.common.tool_error import Failure
+from manage.common.xml_result import XmlTag
+from manage.status.text_layout import format_timestamp
 from manage.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"
@@ -22,28 +22,31 @@ TOOL = Tool(
     "crm_ticket",
     "show and change the tickets of this site",
     (
-        Option("info", ("-l", "--info"), "which tickets there are, and whether they are granted", section=_Q),
-        Option("details", ("-L", "--details"), "the same with all attributes", section=_Q),
-        Option("raw", ("-w", "--raw"), "their ids", section=_Q),
-        Option("query-xml", ("-q", "--query-xml"), "their state as XML", section=_Q),
-        Option("constraints", ("-c", "--constraints"), "the constraints that need them", section=_Q),
+        Option("info", ("-l", "--info"), "list the tickets and whether they are granted", section=_Q),
+        Option("details", ("-L", "--details"), "list the tickets with all their attributes", section=_Q),
+        Option("raw", ("-w", "--raw"), "list the ticket ids", section=_Q),
+        Option("query-xml", ("-q", "--query-xml"), "print the ticket state as XML", section=_Q),
+        Option("constraints", ("-c", "--constraints"), "print the constraints that depend on tickets", section=_Q),
         Option("grant", ("-g", "--grant"), "grant a ticket to this site", section=_C),
-        Option("revoke", ("-r", "--revoke"), "revoke it", section=_C),
-        Option("standby", ("-s", "--standby"), "give up what depends on it, without its loss-policy", section=_C),
-        Option("activate", ("-a", "--activate"), "take that back", section=_C),
+        Option("revoke", ("-r", "--revoke"), "revoke a ticket from this site", section=_C),
+        Option("standby", ("-s", "--standby"), "stop or demote a ticket's resources without applying the loss-policy",
+               section=_C),
+        Option("activate", ("-a", "--activate"), "take a ticket out of standby", section=_C),
         Option("get-attr", ("-G", "--get-attr"), "print an attribute", REQUIRED, "NAME", section=_A),
         Option("set-attr", ("-S", "--set-attr"), "set an attribute to the value of -v", REQUIRED, "NAME", section=_A),
         Option("delete-attr", ("-D", "--delete-attr"), "delete an attribute", REQUIRED, "NAME", section=_A),
-        Option("cleanup", ("-C", "--cleanup"), "delete all that this site knows of a ticket", section=_A),
+        Option("cleanup", ("-C", "--cleanup"), "delete all state of a ticket at this site", section=_A),
         Option("attr-value", ("-v", "--attr-value"), "the value for -S", REQUIRED, "VALUE", section=_O),
-        Option("default", ("-d", "--default"), "what -G prints where there is no such attribute", REQUIRED, "VALUE",
+        Option("default", ("-d", "--default"), "with -G: print VALUE if the attribute is not set", REQUIRED, "VALUE",
                section=_O),
-        Option("force", ("-f", "--force"), "grant and revoke although nobody has checked the other sites", section=_O),
+        Option("force", ("-f", "--force"),
+               "confirm a grant or revocation; the tool does not check whether another site holds the ticket",
+               section=_O),
         Option("ticket", ("-t", "--ticket"), "the ticket", REQUIRED, "ID", section=_O),
-        Option("xml-file", ("-x", "--xml-file"), "look at the CIB in FILE", REQUIRED, "FILE"),
-        Option("set-name", ("-n", "--set-name"), "accepted: a ticket has no set", REQUIRED, "ID"),
-        Option("nvpair", ("-i", "--nvpair"), "accepted: a ticket has no pairs", REQUIRED, "ID"),
-        Option("quiet", ("-Q", "--quiet"), "accepted: -G prints nothing but the value"),
+        Option("xml-file", ("-x", "--xml-file"), "read the CIB from FILE", REQUIRED, "FILE"),
+        Option("set-name", ("-n", "--set-name"), "ignored: tickets have no attribute sets", REQUIRED, "ID"),
+        Option("nvpair", ("-i", "--nvpair"), "ignored: tickets have no nvpairs", REQUIRED, "ID"),
+        Option("quiet", ("-Q", "--quiet"), "ignored: -G always prints only the value"),
     ),
     words=True,
 )  # fmt: skip
@@ -51,7 +54,7 @@ _NO_TICKET = "Must supply ticket ID with -t"
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0, 105 where there is no such ticket or attribute, 4 for what needs --force."""
+    """Run the tool. Return 0, 105 for an unknown ticket or attribute, or 4 if --force is required."""
     return run(TOOL, argv, _answer)
 
 
@@ -79,7 +82,7 @@ def _read(backend: Backend, given: Parsed) -> Element:
     try:
         return parse_xml(data)
     except MalformedXml as error:
-        raise Failure(exit_codes.CONFIG, f"the CIB is no XML: {error}") from None
+        raise Failure(exit_codes.CONFIG, f"the CIB is not well-formed XML: {error}") from None
 
 
 # queries
@@ -98,8 +101,8 @@ def _list(call: ToolCall, root: Element) -> int:
         return exit_codes.OK
     order = [key for key, _ in call.given.given if key in ("info", "details", "raw")]
     for ticket in wanted:
-        call.say(ticket.id if order[-1] == "raw" else _ticket_line(ticket, details=order[-1] == "details"))
-        call.say("\n")
+        call.print_text(ticket.id if order[-1] == "raw" else _ticket_line(ticket, details=order[-1] == "details"))
+        call.print_text("\n")
     return exit_codes.OK
 
 
@@ -109,12 +112,12 @@ def _ticket_line(ticket: TicketAttributes, *, details: bool) -> str:
         listed = (f"{name}={_shown(name, value, ticket)}" for name, value in ticket.attributes.items())
         return f"{text}\t({', '.join(listed)})"
     if ticket.last_granted is not None:
-        text += f' last-granted="{when(ticket.last_granted)}"'
+        text += f' last-granted="{format_timestamp(ticket.last_granted)}"'
     return text
 
 
 def _shown(name: str, value: str, ticket: TicketAttributes) -> str:
-    return when(ticket.last_granted) if name == LAST_GRANTED and ticket.last_granted is not None else value
+    return format_timestamp(ticket.last_granted) if name == LAST_GRANTED and ticket.last_granted is not None else value
 
 
 def _ticket_tag(holder: XmlTag, ticket: TicketAttributes) -> None:
@@ -140,7 +143,7 @@ def _show_state(call: ToolCall, root: Element) -> int:
     if not name:
         shown = new_element("tickets")
         shown.extend(found)
-    call.say(f"State XML:\n\n{to_text(shown)}")
+    call.print_text(f"State XML:\n\n{to_text(shown)}")
     return exit_codes.OK
 
 
@@ -155,12 +158,12 @@ def _show_constraints(call: ToolCall, root: Element) -> int:
     if len(found) > 1:
         shown = new_element("xpath-query")
         shown.extend(found)
-    call.say(f"Constraints XML:\n\n{to_text(shown)}")
+    call.print_text(f"Constraints XML:\n\n{to_text(shown)}")
     return exit_codes.OK
 
 
 def _constraint_tags(top: XmlTag, found: list[Element]) -> None:
-    """All constraints below their tickets, then the resources that these are about."""
+    """Add the constraints, grouped by ticket, and their resources to the XML output."""
     holder, by_ticket, resources = top.add("tickets"), dict[str, XmlTag](), dict[str, None]()
     for constraint in found:
         name = constraint.get("ticket", "")
@@ -198,7 +201,7 @@ def _show_attribute(call: ToolCall, root: Element) -> int:
         return exit_codes.NO_SUCH
     if call.as_xml:
         call.root.add("tickets").add("ticket", id=name).add("attribute", name=attribute, value=value)
-    call.say(f"{value}\n")
+    call.print_text(f"{value}\n")
     return exit_codes.OK
 
 
@@ -207,8 +210,8 @@ def _show_attribute(call: ToolCall, root: Element) -> int:
 
 def _clean_up(call: ToolCall, backend: Backend) -> int:
     name = _named(call.given)
-    forget_ticket(backend, _read(backend, call.given), name, force=call.given.has("force"))
-    call.say(f"Cleaned up {name}\n")
+    delete_ticket_state(backend, _read(backend, call.given), name, force=call.given.has("force"))
+    call.print_text(f"Cleaned up {name}\n")
     return exit_codes.OK
 
 
@@ -228,7 +231,10 @@ def _named(given: Parsed) -> str:
 
 
 def _wanted(given: Parsed) -> dict[str, str]:
-    """The attributes to set: of several commands for the same one the last counts, each -S takes the -v after it."""
+    """Return the ticket attributes that the command line sets.
+
+    Each attribute name (-S) is paired with the next value (-v). If a name is repeated, its last value wins.
+    """
     wanted: dict[str, str] = {}
     waiting, value = "", given.get("attr-value") if given.has("attr-value") else None
     for key, text in given.given:

@@ -5,20 +5,20 @@ from __future__ import annotations
 import sys
 
 from cib.document import Document
-from cib.values.reports import Report
-from crmsh.caller.frame import Tool, ToolCall, run, standard_input
-from crmsh.caller.opening import open_backend
+from cib.values.validation_reports import Report
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from ipc import exit_codes
-from manage.backend import Backend
-from manage.configuration.classic_reports import classic_lines
+from manage.cib_backend import Backend
+from manage.common.atomic_files import write_atomically
+from manage.common.compression import read_file
+from manage.common.option_parser import REQUIRED, Option
+from manage.common.tool_error import Failure
+from manage.configuration.crm_verify_checks import FAILING_WARNINGS, further_reports
+from manage.configuration.pacemaker_verify_messages import classic_lines
 from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.verify import verify_cib
-from manage.configuration.verify_file import ATTENTION, further_reports
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option
-from manage.ground.packing import read_file
-from manage.ground.whole_files import write_whole
 
 TOOL = Tool(
     "crm_verify",
@@ -28,7 +28,7 @@ TOOL = Tool(
         Option("xml-file", ("-x", "--xml-file"), "check FILE", REQUIRED, "FILE"),
         Option("xml-text", ("-X", "--xml-text"), "check TEXT", REQUIRED, "TEXT"),
         Option("xml-pipe", ("-p", "--xml-pipe"), "check standard input"),
-        Option("save-xml", ("-S", "--save-xml"), "write what was checked to FILE", REQUIRED, "FILE"),
+        Option("save-xml", ("-S", "--save-xml"), "save the checked CIB to FILE", REQUIRED, "FILE"),
         Option("verbose", ("-V", "--verbose"), "print warnings too"),
         Option("quiet", ("-q", "--quiet"), "print nothing"),
     ),
@@ -39,27 +39,27 @@ _LIKELY_TYPOS = ("agent.missing", "agent.parameter.unknown")
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool: 0 for a sound configuration, 78 for one that is invalid or needs attention."""
+    """Run crm_verify. Return 0 if the configuration has no problems, or 78 if it is invalid or needs attention."""
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     source, data, backend = _source(call)
     if not call.as_xml:
-        call.pass_over(call.given.words)
+        call.warn_ignored(call.given.words)
     if call.given.has("save-xml"):
-        write_whole(call.given.get("save-xml"), data, 0o600)
+        write_atomically(call.given.get("save-xml"), data, 0o600)
     verbose = call.given.has("verbose")
     reports = verify_cib(data, source)
     reports += further_reports(data, reports)
     is_malformed = any(report.severity == "error" for report in reports)
-    # crmsh pipes each commit through, shows what is said as errors, and asks the agents itself.
+    # crmsh pipes every commit through this tool, treats any output as an error, and checks the agents itself.
     is_readable = not any(each.severity == "error" and each.code.startswith(("xml.", "schema.")) for each in reports)
     if is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
         copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)
         reports += check_resources(copy, backend, whole=True) + missing_monitors(copy, whole=True)
     invalid = any(report.severity == "error" for report in reports)
-    grave = [report for report in reports if report.severity == "error" or report.code in ATTENTION]
+    grave = [report for report in reports if report.severity == "error" or report.code in FAILING_WARNINGS]
     if call.as_xml:
         call.errors = _for_programs(grave, invalid=invalid, is_malformed=is_malformed)
     elif not call.given.has("quiet"):
@@ -84,7 +84,10 @@ def _for_programs(reports: list[Report], *, invalid: bool, is_malformed: bool) -
 
 
 def _source(call: ToolCall) -> tuple[str, bytes, Backend | None]:
-    """Return the file name (if any), the content, and the backend from which it was read (if any)."""
+    """Read the CIB that crm_verify is to check, and return (file name, content, backend).
+
+    The file name is "" unless --xml-file was given. The backend is None unless --live-check was given.
+    """
     given = call.given
     if given.has("xml-file"):
         return given.get("xml-file"), read_file(given.get("xml-file")), None

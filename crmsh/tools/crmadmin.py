@@ -1,20 +1,20 @@
-"""`crmadmin`: who is the DC, the state of a controller, the nodes."""
+"""`crmadmin`: show the DC, the state of a controller, or the list of nodes."""
 
 from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.ground.durations import seconds
-from manage.ground.failure import Failure
-from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError
+from manage.common.durations import seconds
+from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 from manage.status.reader import read_status
 
 TOOL = Tool(
     "crmadmin",
-    "the DC, the state of controllers, the nodes",
+    "show the DC, controller states and nodes",
     (
         Option("dc-lookup", ("-D", "--dc-lookup", "--dc_lookup"), "print the name of the DC"),
         Option("status", ("-S", "--status"), "print the state of a node's controller", REQUIRED, "NODE"),
@@ -22,26 +22,26 @@ TOOL = Tool(
         Option("nodes", ("-N", "--nodes"), "print the nodes (types: cluster, guest, remote)", OPTIONAL, "TYPES"),
         Option("pacemakerd", ("-P", "--pacemakerd"), "print whether the daemons run"),
         Option("bash-export", ("-B", "--bash-export"), "print nodes as shell assignments"),
-        Option("timeout", ("-t", "--timeout"), "how long to wait for an answer (a bare number: ms)", REQUIRED, "TIME"),
+        Option("timeout", ("-t", "--timeout"), "how long to wait for a reply (default unit: ms)", REQUIRED, "TIME"),
         Option("ipc-name", ("-i", "--ipc-name"), "", REQUIRED, "NAME"),
-        Option("quiet", ("-q", "--quiet"), "print the essentials only"),
+        Option("quiet", ("-q", "--quiet"), "print minimal output"),
     ),
     words=True,
-    refused={"ipc-name": "connections to the controller have no names; leave it out"},
+    refused={"ipc-name": "the controller's IPC endpoint cannot be selected by name; omit this option"},
 )
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("nodes"):
-        # Bundled as -Nq or followed by a word, the types come as a word of their own.
+        # The node types may be given as a separate argument, as in `-N cluster`.
         return _nodes(call, given.get("nodes") or next(iter(given.words), ""))
-    call.pass_over(given.words)
+    call.warn_ignored(given.words)
     if not any(given.has(key) for key in ("dc-lookup", "status", "health", "pacemakerd")):
         raise UsageError("Must specify a command option: -D, -S NODE, -N or -P")
     timeout_s = seconds(given.get("timeout"), "--timeout", bare_ms=True) if given.has("timeout") else 0
@@ -49,7 +49,7 @@ def _answer(call: ToolCall) -> int:
     if given.has("pacemakerd"):
         if call.as_xml:
             call.root.add("pacemakerd", sys_from="pacemakerd", state="running")
-        call.say(
+        call.print_text(
             "running\n" if given.has("quiet") else f"Status of pacemakerd: 'Pacemaker is running' ({state.node})\n"
         )
         return exit_codes.OK
@@ -58,7 +58,7 @@ def _answer(call: ToolCall) -> int:
             raise Failure(exit_codes.NO_DC, "DC not yet elected")
         if call.as_xml:
             call.root.add("dc", node_name=state.dc)
-        call.say(f"{state.dc}\n" if given.has("quiet") else f"Designated Controller is: {state.dc}\n")
+        call.print_text(f"{state.dc}\n" if given.has("quiet") else f"Designated Controller is: {state.dc}\n")
         return exit_codes.OK
     name = given.get("status") if given.has("status") else state.dc
     if not name:
@@ -73,7 +73,7 @@ def _answer(call: ToolCall) -> int:
         condition = "S_IDLE" if state.idle else "S_POLICY_ENGINE"
     if call.as_xml:
         call.root.add("crmd", node_name=name, state=condition, result="ok")
-    call.say(f"{condition}\n" if given.has("quiet") else f"Controller on {name} in state {condition}: ok\n")
+    call.print_text(f"{condition}\n" if given.has("quiet") else f"Controller on {name} in state {condition}: ok\n")
     return exit_codes.OK
 
 

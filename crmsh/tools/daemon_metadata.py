@@ -1,7 +1,7 @@
-"""`pacemaker-schedulerd metadata` and its like: the options of the cluster and of fencing devices.
+"""Emulate `pacemaker-schedulerd metadata` and the same command of Pacemaker's other daemons.
 
-crmsh and pcs ask Pacemaker's daemons for them. Here one catalogue has all that the cluster heeds: the policy engine's
-name answers with it, and those of the other daemons have nothing to add.
+crmsh and pcs use these commands to discover options. `pacemaker-schedulerd` lists all cluster properties,
+`pacemaker-fenced` lists the fence device parameters, and the others list nothing.
 """
 
 from __future__ import annotations
@@ -10,15 +10,15 @@ from collections.abc import Sequence
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
-from cib.catalogue.setting import Setting
-from crmsh.caller.frame import Tool, ToolCall, run
+from cib.catalogue.option_definition import Setting
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.version import VERSION
-from manage.ground.envelope import XmlTag
-from manage.ground.options import VERSION_LINE, UsageError
+from manage.common.option_parser import VERSION_LINE, UsageError
+from manage.common.xml_result import XmlTag
 
 _KINDS = {"boolean": "boolean", "select": "select", "integer": "integer", "percentage": "percentage"}
-"""The types that readers know; all others are texts to them."""
+"""The parameter types that crmsh and pcs understand. All other types are reported as strings."""
 
 
 def main_based(argv: list[str] | None = None) -> int:
@@ -42,15 +42,16 @@ def main_fenced(argv: list[str] | None = None) -> int:
 
 
 def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
-    tool = Tool(name, "the options that Pacemaker's daemon of this name describes", (), usage="metadata|version",
+    tool = Tool(name, "print the option metadata that crmsh and pcs expect from the Pacemaker daemon of this name",
+                (), usage="metadata|version",
                 formats=("text",), words=True)  # fmt: skip
 
     def answer(call: ToolCall) -> int:
         if call.given.words == ["version"]:
-            call.write(f"CRM Version: {VERSION_LINE.removeprefix('Pacemaker ')}")  # whose third word crmsh takes
+            call.write(f"CRM Version: {VERSION_LINE.removeprefix('Pacemaker ')}")  # crmsh reads the third word
             return exit_codes.OK
         if call.given.words != ["metadata"]:
-            raise UsageError("it answers to 'metadata' and 'version': 'heartbeat start' starts a node of Pacekeeper")
+            raise UsageError("only 'metadata' and 'version' are supported; to start this node, run 'heartbeat start'")
         call.write('<?xml version="1.0"?>\n' + "\n".join(described(name, settings).lines()) + "\n")
         return exit_codes.OK
 
@@ -58,10 +59,10 @@ def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
 
 
 def described(name: str, settings: Sequence[Setting]) -> XmlTag:
-    """Settings as the meta-data of an agent."""
+    """Return settings in the format of OCF agent metadata."""
     agent = XmlTag("resource-agent", name=name, version=VERSION)
     agent.add("version", "1.1")
-    agent.add("longdesc", f"Options that {name} knows", lang="en")
+    agent.add("longdesc", f"Options supported by {name}", lang="en")
     agent.add("shortdesc", f"Options of {name}", lang="en")
     parameters = agent.add("parameters")
     for setting in settings:

@@ -1,8 +1,10 @@
-"""`dlm_stonith`: tells the lock manager that a node was fenced since it failed, and sees to that where it was not.
+"""`dlm_stonith`: confirm to DLM that a failed node has been fenced, and fence it if necessary.
 
-dlm_controld runs it on one surviving node, with `node=ID` and `fail_time=SECONDS` (by that node's clock) on standard
-input, and throws its output away. Exit code 0 lets the others take the failed node's locks. After any other it asks the
-next node, and then begins again. It ends the program when the node is back with a new lock manager.
+dlm_controld runs this tool on one surviving node and discards its output. Standard input has `node=ID` and
+`fail_time=SECONDS`, by the local clock. Exit code 0 releases the failed node's locks. After any other code,
+dlm_controld tries the next node and eventually starts over. It kills the tool if the node rejoins with a new lock
+manager.
+
 Source: dlm_stonith(8), dlm.conf(5).
 """
 
@@ -13,58 +15,66 @@ import syslog
 import time
 from typing import Literal
 
-from cib.catalogue.in_force import OptionsInForce
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FenceRecords
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
-from crmsh.tools.messaging import ask_heartbeat
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.tools.heartbeat_status import ask_heartbeat
 from ipc import exit_codes
-from manage.ground.failure import Failure
-from manage.ground.options import REQUIRED, Option, UsageError
+from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.common.tool_error import Failure
 from manage.status.reader import read_status
 
 TOOL = Tool(
     "dlm_stonith",
-    "fencing for the lock manager DLM",
+    "fence a node on behalf of the distributed lock manager (DLM)",
     (
-        Option("node", ("-n", "--node"), "Corosync's id of the node that has failed", REQUIRED, "ID"),
-        Option("fail_time", ("-t", "--fail-time"), "when it failed, in seconds since 1970; else now", REQUIRED, "TIME"),
+        Option("node", ("-n", "--node"), "Corosync id of the failed node", REQUIRED, "ID"),
+        Option(
+            "fail_time",
+            ("-t", "--fail-time"),
+            "time of the failure in seconds since 1970 (default: now)",
+            REQUIRED,
+            "TIME",
+        ),
     ),
     formats=("text",),
     notes="""
-Without options it reads the lines node=ID and fail_time=TIME, as dlm_controld gives them. It ends with 0 when the node
-was fenced since then, or a person has confirmed that it is down. Otherwise it has the node fenced, and waits for that.
+Without options, the tool reads node=ID and fail_time=TIME from standard input, as dlm_controld provides them. It exits
+with status 0 if the node was fenced or confirmed down after that time. Otherwise it requests fencing and waits for it.
 """,
 )
 NOTICED_S = 5.0
-"""So long the cluster has to notice the failure by itself,"""
+"""How long to wait for the cluster to detect the failure itself."""
 BEGUN_S = 60.0
-"""and so long to begin its own fencing, once it has. That one goes first: its delays decide who wins a cut."""
-_LOOK_S = 0.2
+"""How long to wait for the cluster's own fencing, whose delays decide which side survives a partition."""
+_POLL_S = 0.2
 _INPUT_MAX = 65536
 _DIGITS_MAX = 20
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     given = {key: call.given.get(key) for key in ("node", "fail_time") if call.given.has(key)} or _read_input()
     if "node" not in given:
-        raise UsageError("no node is named: expected -n ID, or node=ID on standard input")
+        raise UsageError("no node was given: expected -n ID, or node=ID on standard input")
     node = _number(given["node"], "the node's id")
     failed_at = _number(given["fail_time"], "the time of the failure") if "fail_time" in given else int(time.time()) + 1
     try:
         client = open_backend().client()
-        _see_fenced(client, _name_of(node), failed_at)
+        _ensure_fenced(client, _name_of(node), failed_at)
     except (ClientError, Failure) as error:
         syslog.openlog(TOOL.name, syslog.LOG_PID, syslog.LOG_DAEMON)
-        syslog.syslog(syslog.LOG_ERR, f"the locks of node {node} stay blocked: {error.text}")
+        syslog.syslog(
+            syslog.LOG_ERR, f"node {node} is not confirmed as fenced, so its DLM locks stay blocked: {error.text}"
+        )
         raise
     return exit_codes.OK
 
@@ -81,18 +91,21 @@ def _number(text: str, what: str) -> int:
 
 
 def _name_of(node: int) -> str:
-    """By Corosync's list: the ids of the CIB may be from the time before this engine."""
+    """Look up a node id in Corosync's node list and return the node's name.
+
+    The CIB is not used, because its node ids may be left over from before the cluster switched to Corosync.
+    """
     status = ask_heartbeat(exit_codes.INSUFFICIENT_PRIVILEGES)
     if status is None or status.engine != "corosync":
-        raise Failure(exit_codes.NOT_CONFIGURED, "this node does not run on Corosync: see 'engine' in ha.cf")
+        raise Failure(exit_codes.NOT_CONFIGURED, "this node does not use the Corosync stack: see 'engine' in ha.cf")
     for name, number in status.node_ids:
         if number == node:
             return name
     raise Failure(exit_codes.NO_SUCH, f"no node of corosync.conf has the id {node}")
 
 
-def _see_fenced(client: Client, name: str, failed_at: int) -> None:
-    """Return when it is. Raises ClientError where it can't be fenced."""
+def _ensure_fenced(client: Client, name: str, failed_at: int) -> None:
+    """Wait until the node has been fenced after `failed_at`, requesting it if needed. Raise ClientError on failure."""
     begun = time.monotonic()
     refusal: ClientError | None = None
     while True:
@@ -102,35 +115,44 @@ def _see_fenced(client: Client, name: str, failed_at: int) -> None:
         waited = time.monotonic() - begun
         is_under_way = any(not each.state.is_over and each.action != "on" for each in known.records)
         if is_under_way or waited < NOTICED_S or (waited < BEGUN_S and refusal is None and _will_fence(client, name)):
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
         elif refusal is not None:
             raise refusal
         elif not _has_changed(client, name, known):
             try:
-                client.fence(name, *_way(Document.from_bytes(client.query())))
-            except ClientError as error:  # where the node was the DC, the answer is lost with it
+                client.fence(name, *_action_and_timeout(Document.from_bytes(client.query())))
+            except ClientError as error:  # if the target was the DC, the reply is lost
                 refusal, begun = error, time.monotonic()
             else:
                 return
 
 
 def _has_changed(client: Client, name: str, known: FenceRecords) -> bool:
-    """A whole fencing fits into the time that a look at a large status takes."""
+    """Return whether a node's fencing history now differs from `known`.
+
+    This detects fencing that completed while the caller was reading the cluster status.
+    """
     latest = client.fencing_of(name)
     return (latest.records, latest.fenced_until) != (known.records, known.fenced_until)
 
 
 def _will_fence(client: Client, name: str) -> bool:
-    """Whether the cluster itself wants the node fenced, or has not come to decide yet."""
+    """Return True if the cluster plans to fence the node.
+
+    Also return True while there is no DC, because that decision has not been made yet.
+    """
     if not client.state().dc:
         return True
     return any(node.name == name and node.unclean for node in read_status(client.query()).nodes)
 
 
-def _way(document: Document) -> tuple[Literal["off", "reboot"], int]:
-    """The cluster's own action and time limit: equal requests share one fencing."""
+def _action_and_timeout(document: Document) -> tuple[Literal["off", "reboot"], int]:
+    """Return the cluster's configured fencing action and timeout.
+
+    Using the same values lets the fencer merge DLM's request with one that the cluster makes itself.
+    """
     options = cluster_options(document)
-    is_reboot = OptionsInForce(options.values).word("fencing-action") == "reboot"
+    is_reboot = EffectiveOptions(options.values).word("fencing-action") == "reboot"
     return "reboot" if is_reboot else "off", options.stonith_timeout_ms
 
 

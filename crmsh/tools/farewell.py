@@ -1,26 +1,31 @@
-"""Stops this machine's node for good: the messaging layer runs it where others have taken this node out."""
+"""Stop and disable this node permanently. The messaging layer runs this module after the node has been removed."""
 
 from __future__ import annotations
 
 import sys
 from contextlib import suppress
 
-from host.joining import service
-from host.joining.node_removal import leave_for_good
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from host.joining import node_service_control
+from host.joining.node_removal import leave_cluster
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure
 
 
 def main() -> int:
-    """What goes wrong is told where the daemons write."""
-    # Before the stop, which is all that the others wait for: the machine may be rebooted right after it.
+    """Leave the cluster and return the exit code. Errors go to standard error, which is the daemon log."""
+    # Disable the service first. The other nodes wait only for the stop, and a reboot may follow immediately.
     with suppress(Failure):
-        service.enable(wanted=False)
+        node_service_control.enable(wanted=False)
     try:
-        leave_for_good(NodeDirectories.from_environment())
+        leave_cluster(NodeDirectories.from_environment())
     except (Failure, OSError) as error:
         details = error.details if isinstance(error, Failure) else ()
-        sys.stderr.write("".join(f"{line}\n" for line in (f"this node could not leave for good: {error}", *details)))
+        sys.stderr.write(
+            "".join(
+                f"{line}\n"
+                for line in (f"this node could not complete its removal from the cluster: {error}", *details)
+            )
+        )
         return 1
     return 0
 

@@ -1,26 +1,29 @@
-"""`python -m crmsh.tools.fetch_authority`: a member takes the certificates for remote nodes from another one.
+"""Fetch the certificates for remote nodes from another member.
 
-The controller runs it where the configuration has such nodes and this member was off when the first one came.
+The controller runs this module if the member was offline when the first remote node was added.
 """
 
 from __future__ import annotations
 
 import sys
 
-from host.joining.shared_authority import fetch
+from host.joining.ca_distribution import fetch
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.backend import LiveBackend
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.cib_backend import LiveBackend
+from manage.common.tool_error import Failure
 
 
 def main() -> int:
-    """The exit code says whether this node has them now."""
+    """Copy the TLS certificates that this node needs to connect to remote nodes.
+
+    They are fetched from another cluster member. Return 0 if this node now has them.
+    """
     try:
         members = LiveBackend().client().state().members
         return exit_codes.OK if fetch(NodeDirectories.from_environment().config, members) else exit_codes.NO_SUCH
     except (Failure, OSError) as error:
-        sys.stderr.write(f"the certificates for remote nodes were not taken: {error}\n")
+        sys.stderr.write(f"could not fetch the certificates for remote nodes: {error}\n")
         return exit_codes.ERROR
 
 

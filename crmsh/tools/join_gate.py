@@ -1,7 +1,7 @@
-"""`python -m crmsh.tools.join_gate SECONDS [NODE KIND]`: the process in which a member waits for a new node.
+"""The background process in which a member waits for a new node. Its arguments are `SECONDS [NODE KIND]`.
 
-It outlives the command that started it: whoever has typed `crm cluster add` may go to the other machine, and may close
-the terminal. Its one line of output is the port and the token.
+It outlives `crm cluster add`, because the user may close the terminal before joining the other machine. Its only output
+is one line with the port and the token.
 """
 
 from __future__ import annotations
@@ -11,28 +11,31 @@ import sys
 from typing import cast
 
 from host.joining.invitation import Kind
-from host.joining.listener import hold_open
+from host.joining.listener import serve_invitation
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure, in_words
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure, format_os_error
 
 
 def main(arguments: list[str]) -> int:
-    """Wait until the time is over, or a node has joined."""
+    """Wait until a node has joined or the invitation has expired, and return the exit code."""
     name, kind = "".join(arguments[1:2]), cast(Kind, "".join(arguments[2:3]) or "member")
     try:
-        hold_open(NodeDirectories.from_environment(), float(arguments[0]), name, _let_go, kind)
+        serve_invitation(NodeDirectories.from_environment(), float(arguments[0]), name, _announce_and_detach, kind)
     except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc
     except OSError as error:
-        sys.stderr.write(f"{in_words(error)}{': it takes root' if isinstance(error, PermissionError) else ''}\n")
+        sys.stderr.write(
+            f"{format_os_error(error)}"
+            f"{': root privileges are required' if isinstance(error, PermissionError) else ''}\n"
+        )
         return exit_codes.ERROR
     return 0
 
 
-def _let_go(port: int, token: str) -> None:
-    """Say the one thing that the caller waits for, and hold nothing of his any more."""
+def _announce_and_detach(port: int, token: str) -> None:
+    """Print the port and token, then detach from the caller's standard streams."""
     sys.stdout.write(f"{port} {token}\n")
     sys.stdout.flush()
     null = os.open(os.devnull, os.O_RDWR)

@@ -1,4 +1,4 @@
-"""What the DC runs each night: it reads the last drill, and prints this one."""
+"""The process in which the DC runs the nightly drill. It reads the previous result and prints the new one."""
 
 from __future__ import annotations
 
@@ -10,26 +10,29 @@ from pathlib import Path
 
 import msgspec
 
-from crmd.incidents.last_drill import drilled_in
-from ipc.directories import NodeDirectories
-from manage.backend import LiveBackend, own_name
-from manage.drill.evidence import gather
-from manage.drill.worsening import Night, kept_versions
-from manage.ground.failure import Failure
+from crmd.incidents.last_drill_result import decode_drill_result
+from ipc.files.node_directories import NodeDirectories
+from manage.cib_backend import LiveBackend, own_name
+from manage.common.tool_error import Failure
+from manage.drill.forecast_inputs import gather
+from manage.drill.forecast_regressions import NightlyDrill, archived_versions
 
 SECONDS_MAX = 1900
-"""For one whose controller has died; else that ends it before."""
+"""The process's own time limit, in case the controller, which has a shorter timeout, has died."""
 
 
 def main() -> int:
-    """Return the exit code."""
+    """Run the nightly drill, which predicts the effects of possible failures.
+
+    Print the result as JSON and return the exit code.
+    """
     signal.alarm(SECONDS_MAX)
     with suppress(OSError):
-        Path("/proc/self/oom_score_adj").write_text("1000")  # where memory is short it goes first
-    before, backend = drilled_in(sys.stdin.buffer.read()), LiveBackend()
+        Path("/proc/self/oom_score_adj").write_text("1000")  # be the OOM killer's first choice
+    before, backend = decode_drill_result(sys.stdin.buffer.read()), LiveBackend()
     try:
-        night = Night(backend.parsed(), gather(backend), int(time.time()))
-        drilled = night.compared(before, own_name(backend), kept_versions(NodeDirectories.from_environment().cib))
+        night = NightlyDrill(backend.parsed(), gather(backend), int(time.time()))
+        drilled = night.compared(before, own_name(backend), archived_versions(NodeDirectories.from_environment().cib))
     except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc

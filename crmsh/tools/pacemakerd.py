@@ -1,48 +1,48 @@
-"""`pacemakerd`: what agents and programs ask Pacemaker's daemon before they ask the cluster, and stopping the node."""
+"""`pacemakerd`: report the version and features that agents and tools check, or stop the node."""
 
 from __future__ import annotations
 
 import sys
 
 from cib.values.parameter_digests import FEATURE_SET
-from crmsh.caller.frame import Tool, ToolCall, need_own_process, run
-from crmsh.caller.opening import open_backend
-from host.joining import service
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, need_own_process, run
+from host.joining import node_service_control
 from ipc import exit_codes
-from manage.ground.options import FEATURES, REQUIRED, VERSION_LINE, Option, UsageError
+from manage.common.option_parser import FEATURES, REQUIRED, VERSION_LINE, Option, UsageError
 
 TOOL = Tool(
     "pacemakerd",
-    "version and features, as Pacemaker's daemon tells them; stopping this node",
+    "compatibility command for scripts that call pacemakerd to query its features or to stop the node",
     (
-        Option("features", ("-F", "--features"), "print the feature set and what the cluster can do"),
+        Option("features", ("-F", "--features"), "print the feature set and the supported features"),
         Option("shutdown", ("-S", "--shutdown"), "stop this node, as 'heartbeat stop' does"),
         Option("foreground", ("-f", "--foreground"), ""),
         Option("standby", ("-s", "--standby"), ""),
-        Option("pid-file", ("-p", "--pid-file"), "accepted", REQUIRED, "FILE"),
+        Option("pid-file", ("-p", "--pid-file"), "ignored", REQUIRED, "FILE"),
     ),
     formats=("text",),
     refused={
-        "foreground": "'heartbeat start' starts this node",
-        "standby": "'crm node standby' before 'heartbeat start' does it",
+        "foreground": "run 'heartbeat start' to start this node",
+        "standby": "to start this node in standby, run 'crm node standby' before 'heartbeat start'",
     },
 )
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
 def _answer(call: ToolCall) -> int:
     if call.given.has("features"):
-        call.say(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
+        call.print_text(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
     elif call.given.has("shutdown"):
-        need_own_process()  # those of the node end with it
-        open_backend().client()  # where nothing runs, or a file is meant, nothing can be stopped
-        service.stop()
+        need_own_process()  # the pre-forked workers stop with the node
+        open_backend().client()  # fail if the cluster is not running or a CIB file is selected
+        node_service_control.stop()
     else:
-        raise UsageError("it starts nothing: 'heartbeat start' starts this node")
+        raise UsageError("this command does not start the cluster: run 'heartbeat start'")
     return exit_codes.OK
 
 

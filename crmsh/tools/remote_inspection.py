@@ -8,13 +8,16 @@ import msgspec
 
 from crmd.client import ClientError
 from crmd.remote_messages import Inspect
-from ipc.decoding import from_json
-from manage.actions.inspection import inspect_machine
-from manage.actions.machine_requests import JoinedMachine
+from ipc.transport.safe_decoding import from_json
+from manage.actions.node_inspection import inspect_machine
+from manage.actions.remote_node_requests import JoinedMachine
 
 
 def main() -> None:
-    """Read the machine and the request from standard input, and write the machine's answer to standard output."""
+    """Ask a remote or guest node to run health checks.
+
+    Read the node and the request from standard input, and write the node's answer to standard output, both as JSON.
+    """
     try:
         machine, request = from_json(sys.stdin.buffer.read(), tuple[JoinedMachine, Inspect])
         sys.stdout.buffer.write(msgspec.json.encode(inspect_machine(machine, request)))

@@ -1,4 +1,4 @@
-"""`stonith_admin`: fence nodes, confirm that one is down, the history, the devices and their agents."""
+"""`stonith_admin`: fence nodes, confirm manual fencing, and query the fencing history, devices and agents."""
 
 from __future__ import annotations
 
@@ -7,78 +7,82 @@ import time
 from typing import Literal
 
 from cib.configuration import fencing_devices
-from crmd.recorded.fencing_link import watchdog_devices
-from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.caller.opening import open_backend
+from crmd.recorded.fencer_adapter import watchdog_devices
+from crmsh.invocation.cib_selection import open_backend
+from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
-from manage.actions.device_queries import query_devices
-from manage.actions.editing import read_copy
-from manage.actions.fencing_now import request_fencing
-from manage.agents.metadata import agent_types, as_device, ask_fence_agent
+from manage.actions.edit_configuration import read_copy
+from manage.actions.fence_device_queries import query_devices
+from manage.actions.fence_node import request_fencing
+from manage.agents.metadata import agent_types, as_device, run_fence_agent
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.durations import seconds
+from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
-from manage.ground.durations import seconds
-from manage.ground.errors import did_you_mean
-from manage.ground.failure import Failure
-from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError, named_values
-from manage.status.blocks import when
+from manage.status.controller_status import fencing_views
 from manage.status.fencing_text import fencing_line
-from manage.status.live_parts import fencing_views
 from manage.status.model import FencingView
+from manage.status.text_layout import format_timestamp
 from stonith.device_query import Question
-from stonith.hosts import may_fence
+from stonith.host_mapping import may_fence
 
 _C, _Q, _O = "Commands", "Queries", "Options"
 TOOL = Tool(
     "stonith_admin",
-    "fencing",
+    "fence nodes and query fence devices",
     (
         Option("fence", ("-F", "--fence"), "power NODE off", REQUIRED, "NODE", section=_C),
         Option("reboot", ("-B", "--reboot"), "reboot NODE", REQUIRED, "NODE", section=_C),
         Option("unfence", ("-U", "--unfence"), "power NODE on", REQUIRED, "NODE", section=_C),
-        Option("confirm", ("-C", "--confirm"), "NODE is down, on my word", REQUIRED, "NODE", section=_C),
-        Option("history", ("-H", "--history"), "fencing actions of NODE (* or empty: of all); -V: with the devices",
+        Option("confirm", ("-C", "--confirm"),
+               "declare NODE down without fencing it; this can corrupt data if it is still running", REQUIRED, "NODE",
+               section=_C),
+        Option("history", ("-H",
+               "--history"), "show the fencing history of NODE (* for all); with -V, also show the fence devices used",
                REQUIRED, "NODE", section=_Q),
-        Option("last", ("-h", "--last"), "when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
-        Option("list", ("-l", "--list"), "devices that can fence NODE", REQUIRED, "NODE", section=_Q),
-        Option("list-registered", ("-L", "--list-registered"), "all configured devices", section=_Q),
-        Option("list-installed", ("-I", "--list-installed"), "fence agents on this node", section=_Q),
-        Option("list-targets", ("-s", "--list-targets"), "nodes that DEVICE can fence", REQUIRED, "DEVICE",
+        Option("last", ("-h", "--last"), "show when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
+        Option("list", ("-l", "--list"), "list the devices that can fence NODE", REQUIRED, "NODE", section=_Q),
+        Option("list-registered", ("-L", "--list-registered"), "list all configured devices", section=_Q),
+        Option("list-installed", ("-I", "--list-installed"), "list the fence agents installed on this node",
                section=_Q),
-        Option("query", ("-Q", "--query"), "whether DEVICE answers on this node", REQUIRED, "DEVICE", section=_Q),
-        Option("metadata", ("-M", "--metadata"), "the description of the agent that --agent names", OPTIONAL, "AGENT",
+        Option("list-targets", ("-s", "--list-targets"), "list the nodes that DEVICE can fence", REQUIRED, "DEVICE",
                section=_Q),
-        Option("validate", ("-K", "--validate"), "let the agent that --agent names check the --option values",
-               section=_Q),
+        Option("query", ("-Q", "--query"), "check that DEVICE responds from this node", REQUIRED, "DEVICE", section=_Q),
+        Option("metadata", ("-M", "--metadata"), "print the metadata of --agent", OPTIONAL, "AGENT", section=_Q),
+        Option("validate", ("-K", "--validate"), "validate the --option values with --agent", section=_Q),
         Option("agent", ("-a", "--agent"), "a fence agent", REQUIRED, "AGENT", section=_O),
-        Option("option", ("-o", "--option"), "a parameter for it", REQUIRED, "NAME=VALUE", section=_O),
-        Option("timeout", ("-t", "--timeout"), "how long each action on a device may take", REQUIRED, "TIME",
+        Option("option", ("-o", "--option"), "a parameter for the agent", REQUIRED, "NAME=VALUE", section=_O),
+        Option("timeout", ("-t", "--timeout"), "timeout of each device action", REQUIRED, "TIME", section=_O),
+        Option("tolerance",
+               ("--tolerance",), "skip fencing if the same fencing action on the node succeeded within the last TIME",
+                REQUIRED, "TIME",
                section=_O),
-        Option("tolerance", ("--tolerance",), "do nothing where the same was done in this time", REQUIRED, "TIME",
+        Option("as-node-id", ("-n", "--as-node-id"), "interpret NODE as a node id", section=_O),
+        Option("broadcast", ("-b", "--broadcast"), "ignored: the history always covers the whole cluster", section=_O),
+        Option("cleanup", ("-c", "--cleanup"), "clear completed actions from the history (of NODE, with -H)",
                section=_O),
-        Option("as-node-id", ("-n", "--as-node-id"), "the node is given by its id", section=_O),
-        Option("broadcast", ("-b", "--broadcast"), "accepted: the history is that of the whole cluster", section=_O),
-        Option("cleanup", ("-c", "--cleanup"), "with -H: forget what is over, on all nodes; alone: of all", section=_O),
-        Option("tag", ("-T", "--tag"), "accepted: a mark for logs", REQUIRED, "TAG", section=_O),
+        Option("tag", ("-T", "--tag"), "ignored", REQUIRED, "TAG", section=_O),
         Option("delay", ("-y", "--delay"), "", REQUIRED, "TIME"),
         Option("register", ("-R", "--register"), "", REQUIRED, "DEVICE"),
         Option("deregister", ("-D", "--deregister"), "", REQUIRED, "DEVICE"),
         Option("register-level", ("-r", "--register-level"), "", REQUIRED, "TARGET"),
         Option("deregister-level", ("-d", "--deregister-level"), "", REQUIRED, "TARGET"),
-        Option("quiet", ("-q", "--quiet"), "print the essentials only", section=_O),
+        Option("quiet", ("-q", "--quiet"), "print minimal output", section=_O),
     ),
     refused={
-        "delay": "a delay belongs to the device: set its parameter pcmk_delay_base",
-        "register": "devices are resources of class stonith: use 'crm configure primitive'",
-        "deregister": "devices are resources of class stonith: use 'crm configure delete'",
-        "register-level": "levels are part of the configuration: use 'crm configure fencing_topology'",
-        "deregister-level": "levels are part of the configuration: use 'crm configure fencing_topology'",
+        "delay": "set the device parameter pcmk_delay_base instead",
+        "register": "fence devices are resources of class stonith: use 'crm configure primitive'",
+        "deregister": "fence devices are resources of class stonith: use 'crm configure delete'",
+        "register-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
+        "deregister-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
     },
 )  # fmt: skip
 _ACTIONS: dict[str, Literal["off", "on", "reboot"]] = {"fence": "off", "reboot": "reboot", "unfence": "on"}
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 
@@ -111,11 +115,14 @@ def _answer(call: ToolCall) -> int:
     for key in _ACTIONS:
         if given.has(key):
             return _fence(call, key)
-    raise UsageError("no action specified: -F, -B, -U or -C NODE, -H NODE, -l NODE, -L, -I, -s DEVICE")
+    raise UsageError("no action specified: run 'stonith_admin --help' to list the actions")
 
 
 def _node(call: ToolCall, key: str) -> str:
-    """The name of the node that an option names, in any case or by its id, as the configuration spells it."""
+    """Return the CIB's name for the node given in the command-line option `key`.
+
+    The option may hold a node id, or a name in any letter case.
+    """
     word = call.given.get(key)
     by_id = call.given.has("as-node-id")
     if word in ("", "*", "all"):
@@ -130,9 +137,12 @@ def _node(call: ToolCall, key: str) -> str:
 
 
 def _check_known(target: str) -> None:
-    """Whoever mistypes a name believes that services are recovered now. Raises Failure."""
+    """Raise Failure if the target node is unknown.
+
+    Otherwise a user who mistyped the name would wrongly assume that recovery is under way.
+    """
     document = open_backend().parsed()
-    # One that was taken out of the configuration may still be waited for.
+    # The cluster may still be waiting to fence a node that was removed from the configuration.
     known = [element.get("uname", "") for element in document.root.iter("node", "node_state")]
     if target.lower() not in (name.lower() for name in known):
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{target}'{did_you_mean(target, sorted(set(known)))}")
@@ -149,7 +159,7 @@ def _fence(call: ToolCall, key: str) -> int:
             record.action == action and record.state.succeeded and record.completed_at >= since
             for record in client.fence_history(target)
         ):
-            call.say(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
+            call.print_text(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
             return exit_codes.OK
     request_fencing(client, target, action, timeout_ms)
     return exit_codes.OK
@@ -162,8 +172,8 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
         for name in names:
             listed.add("item", name)
     for name in names:
-        call.say(f"{name}\n")
-    call.say(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
+        call.print_text(f"{name}\n")
+    call.print_text(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
     return exit_codes.OK
 
 
@@ -186,7 +196,7 @@ def _devices_for(call: ToolCall, target: str) -> list[str]:
 
 
 def _ask_device(call: ToolCall, question: Question, name: str) -> list[str]:
-    """Return the names that one device reports. Raises Failure if the device fails."""
+    """Query one fence device, and return any node names in its answer. Raises Failure if the device fails."""
     backend = open_backend()
     known = [each.id for each in fencing_devices(backend.parsed())]
     if name not in known:
@@ -200,7 +210,7 @@ def _ask_device(call: ToolCall, question: Question, name: str) -> list[str]:
 def _agent(call: ToolCall, name: str) -> str:
     chosen = name or call.given.get("agent")
     if not chosen:
-        raise UsageError("the agent is not named: add --agent AGENT")
+        raise UsageError("no agent was given: add --agent AGENT")
     known = agent_types("stonith")
     if chosen not in known:
         raise Failure(exit_codes.NO_SUCH, f"there is no fence agent '{chosen}' on this node"
@@ -209,28 +219,28 @@ def _agent(call: ToolCall, name: str) -> str:
 
 
 def _metadata(call: ToolCall, agent: str) -> int:
-    done = ask_fence_agent(agent, "metadata", {})
+    done = run_fence_agent(agent, "metadata", {})
     if done.code or not done.out:
-        raise Failure(exit_codes.ERROR, f"the agent {agent} does not describe itself: {done.err.strip()}")
+        raise Failure(exit_codes.ERROR, f"the agent {agent} returned no metadata: {done.err.strip()}")
     text = as_device(done.out.encode()).decode()
     if call.as_xml:
         call.root.add("metadata").raw = text
-    call.say(text)
+    call.print_text(text)
     return exit_codes.OK
 
 
 def _validate(call: ToolCall, agent: str) -> int:
-    done = ask_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
+    done = run_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
     if call.as_xml:
         checked = call.root.add("validate", agent=agent, class_="stonith", valid=not done.code)
         said = checked.add("command", code=done.code)
         for source, text in (("stdout", done.out), ("stderr", done.err)):
             if text:
                 said.add("output", source=source).raw = text
-    call.say(done.out)
+    call.print_text(done.out)
     if done.err and not call.as_xml:
         sys.stderr.write(done.err)
-    call.say(f"Validation of {agent} {'failed' if done.code else 'succeeded'}\n")
+    call.print_text(f"Validation of {agent} {'failed' if done.code else 'succeeded'}\n")
     return exit_codes.ERROR if done.code else exit_codes.OK
 
 
@@ -238,14 +248,16 @@ def _validate(call: ToolCall, agent: str) -> int:
 
 
 def _clean_up(call: ToolCall) -> int:
-    """Forget what is over; what goes on stays."""
+    """Clear completed actions from the fencing history. Pending actions are kept."""
     target = _node(call, "history") if call.given.has("history") else ""
     target = "" if target in ("*", "all") else target
     if not call.given.has("quiet"):
-        call.say(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
+        call.print_text(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
     left = open_backend().client().clean_fence_history(target)
     if any(record.state.is_over for record in left):
-        raise Failure(exit_codes.ERROR, "the controller of this node is of an older release, which can't clean it up")
+        raise Failure(
+            exit_codes.ERROR, "this node's controller is an older release that cannot clear the fencing history"
+        )
     return exit_codes.OK
 
 
@@ -260,22 +272,22 @@ def _history(call: ToolCall) -> int:
         _history_xml(call, target, records)
     for record in records:
         device = f", device={record.device}" if record.device and given.has("verbose") else ""
-        call.say(f"{fencing_line(record)}{device}\n")
+        call.print_text(f"{fencing_line(record)}{device}\n")
     if not given.has("quiet"):
-        call.say(f"{len(records) or 'No'} event{'' if len(records) == 1 else 's'} found\n")
+        call.print_text(f"{len(records) or 'No'} event{'' if len(records) == 1 else 's'} found\n")
     return exit_codes.OK
 
 
 def _last_fenced(call: ToolCall, target: str, records: list[FencingView]) -> None:
-    """Print Pacemaker's sentence, which crmsh's crash_test parses."""
+    """Print when a node was last fenced. The wording matches Pacemaker's, because crmsh's crash_test parses it."""
     if not records:
         if not call.given.has("quiet"):
-            call.say(f"Node {target} has never been fenced\n")
+            call.print_text(f"Node {target} has never been fenced\n")
         return
     if call.as_xml:
-        call.root.add("last-fenced", target=records[0].target, when=when(records[0].when))
+        call.root.add("last-fenced", target=records[0].target, when=format_timestamp(records[0].when))
     if not call.given.has("quiet"):
-        call.say(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
+        call.print_text(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
 
 
 def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> None:
@@ -284,7 +296,7 @@ def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> Non
         below.add(
             "fence_event", action=record.action, target=record.target, client=record.client,
             origin=record.origin, status=record.state.value, extended__status=record.state.value,
-            delegate=record.executed_by or None, completed=when(record.when) if record.when else None,
+            delegate=record.executed_by or None, completed=format_timestamp(record.when) if record.when else None,
         )  # fmt: skip
 
 

@@ -1,4 +1,4 @@
-"""What a controller runs when `crm cluster health` asks its node to look around: a line of JSON for each sight."""
+"""The process that runs a node's local checks for `crm cluster health`. It prints one JSON line per result."""
 
 from __future__ import annotations
 
@@ -7,18 +7,21 @@ import sys
 
 import msgspec
 
-from host.health.surroundings import look_around
-from manage.backend import LiveBackend, own_name
+from host.health.node_inspection import inspect_local_node
+from manage.cib_backend import LiveBackend, own_name
 
 SECONDS_MAX = 20
-"""A disk that hangs must not keep the others' answers from being told."""
+"""The time limit, so that a hung disk does not delay the other results."""
 
 
 def main() -> None:
-    """Each line is written at once, so that it counts whatever comes after it."""
+    """Run this node's checks for `crm cluster health`, and print one JSON line per result.
+
+    Each line is flushed immediately, so that it is not lost if a later check times out.
+    """
     signal.alarm(SECONDS_MAX)
     backend = LiveBackend()
-    for sight in look_around(backend.read, own_name(backend)):
+    for sight in inspect_local_node(backend.read, own_name(backend)):
         sys.stdout.buffer.write(msgspec.json.encode(sight) + b"\n")
         sys.stdout.buffer.flush()
 

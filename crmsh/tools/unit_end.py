@@ -1,17 +1,20 @@
-"""What the units `pacemaker` and `heartbeat` run as they end: `python -m crmsh.tools.unit_end UNIT`."""
+"""The stop hook of the systemd units `pacemaker` and `heartbeat`: `python -m crmsh.tools.unit_end UNIT`."""
 
 import os
 import sys
 
-from host.placing import unit_ends
+from host.install import unit_stop_hooks
 
 
 def main(unit: str) -> None:
-    """Let the other one follow. What systemd refuses goes into the journal, and is no failure of this unit."""
-    if unit == unit_ends.PACEMAKER:
-        refusal = unit_ends.pacemaker_ends()
+    """When one of the systemd units `pacemaker` and `heartbeat` stops, stop the other too.
+
+    An error from systemd is logged, but does not put the unit in the failed state.
+    """
+    if unit == unit_stop_hooks.PACEMAKER:
+        refusal = unit_stop_hooks.on_pacemaker_stop()
     else:
-        refusal = unit_ends.node_ends(ended_well=os.environ.get("SERVICE_RESULT") == "success")
+        refusal = unit_stop_hooks.on_node_stop(ended_well=os.environ.get("SERVICE_RESULT") == "success")
     if refusal:
         sys.stderr.write(f"{refusal}\n")
 

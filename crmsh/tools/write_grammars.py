@@ -1,11 +1,11 @@
-"""`python -m crmsh.tools.write_grammars DIRECTORY`: what other programs read the CIB by, for an installation."""
+"""Write the CIB schemas for other programs at installation: `python -m crmsh.tools.write_grammars DIRECTORY`."""
 
 from __future__ import annotations
 
 import sys
 from pathlib import Path
 
-from host.placing import grammars
+from host.install import cib_schemas
 
 if __name__ == "__main__":
-    grammars.write(Path(sys.argv[1]))
+    cib_schemas.write(Path(sys.argv[1]))

@@ -1,4 +1,4 @@
-"""Runs a command in a process of its own."""
+"""The `pacekeeper` command, which runs any other command in the current process."""
 
 from __future__ import annotations
 
@@ -7,34 +7,63 @@ import sys
 from importlib import import_module
 from typing import NoReturn
 
-from crmsh.caller.frame import leave
-from host.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
+from crmsh.invocation.tool_runner import exit_quickly
+from host.commands import COMMANDS, HOST_COMMANDS, TOOLS
 from ipc import exit_codes
+from ipc.version import VERSION
 
-GARBAGE = 50_000
-"""So many objects more than before are made before cycles are looked for: most commands end sooner than that."""
+GC_THRESHOLD = 50_000
+"""The garbage collection threshold. Most commands exit before they reach it."""
+_OVERVIEW = """\
+pacekeeper - run a command of the Pacekeeper cluster manager
+
+Usage: pacekeeper COMMAND [ARGUMENT...]
+       pacekeeper --help | --version
+
+To create a cluster, run 'crm cluster init'. For the manual, run 'crm help manual'.
+For the options of a command, run 'pacekeeper COMMAND --help'.
+
+Commands for this machine:
+  install       install the systemd units, accounts and command names
+  uninstall     stop the node and undo 'install'
+  place         make crm, cibadmin and the other names run Pacekeeper's tools
+  take-back     undo 'place' and restore the other packages' commands
+  reopen-logs   make the daemons reopen their log files
+  console       run the web console in the foreground
+
+The following commands are also installed under their own names. The prefix
+'pacekeeper' selects Pacekeeper's version if another package has the same name.
+"""
+
+
+def overview() -> str:
+    """Return the text of `pacekeeper --help`."""
+    names = [f"{name:<24}" for name in sorted(COMMANDS)]
+    return _OVERVIEW + "".join(f"  {''.join(names[at : at + 3]).rstrip()}\n" for at in range(0, len(names), 3))
 
 
 def main() -> NoReturn:
-    """Run the command that the first argument names, with the other ones; the process ends with it."""
+    """Run the command named by the first argument, and exit with its status."""
     sys.argv = sys.argv[1:]
-    known = COMMANDS | ON_THIS_MACHINE
+    if sys.argv[:1] in (["--help"], ["-h"], ["help"], ["--version"]):
+        sys.stdout.write(f"Pacekeeper {VERSION}\n" if sys.argv[0] == "--version" else overview())
+        exit_quickly(exit_codes.OK)
+    known = COMMANDS | HOST_COMMANDS
     if not sys.argv or sys.argv[0] not in known:
-        wrong = f"{sys.argv[0]} is no command" if sys.argv else "a command is missing"
-        sys.stderr.write(f"pacekeeper: {wrong}: expected one of {', '.join(sorted(known))}\n")
-        leave(exit_codes.USAGE)
-    be_known_as(sys.argv[0])
+        wrong = f"unknown command '{sys.argv[0]}'" if sys.argv else "a command is missing"
+        sys.stderr.write(f"pacekeeper: {wrong}: run 'pacekeeper --help' to list the commands\n")
+        exit_quickly(exit_codes.USAGE)
+    set_process_name(sys.argv[0])
     if sys.argv[0] in TOOLS or sys.argv[0] == "crm":
-        gc.set_threshold(GARBAGE)
+        gc.set_threshold(GC_THRESHOLD)
     module, _, function = known[sys.argv[0]].partition(":")
-    leave(getattr(import_module(module), function)())
+    exit_quickly(getattr(import_module(module), function)())
 
 
-def be_known_as(name: str) -> None:
-    """Name this process after a command: so it is found by people, and by the controller, which notes who changed the
-    CIB."""
+def set_process_name(name: str) -> None:
+    """Set the process name, which appears in `ps` and in the controller's record of who changed the CIB."""
     try:
         with open("/proc/self/comm", "wb", buffering=0) as known_as:
             known_as.write(name.encode())
-    except OSError:  # without /proc it goes by the interpreter's name
+    except OSError:  # without /proc, keep the interpreter's name
         pass

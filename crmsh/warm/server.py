@@ -1,6 +1,6 @@
-"""Loads the tools and keeps processes that wait for launchers (`pool`); run by the node's controller.
+"""The tool server, started by the controller. It loads the tools and keeps a pool of workers.
 
-The socket is for the user of this process alone: a tool runs with the rights of its caller, which are the same.
+Only the server's own user can connect, so a tool never runs with more privileges than its caller.
 """
 
 from __future__ import annotations
@@ -11,31 +11,34 @@ import os
 import socket
 from collections.abc import Callable
 
-from crmsh.caller import frame
-from crmsh.warm import pool
-from crmsh.warm.call import Main, carry_out
-from crmsh.warm.likeness import Likeness
-from host.commands import CARRIED_OUT
-from ipc.directories import NodeDirectories
-from ipc.on_demand import load_what_was_put_off
-from ipc.ordinary import become_ordinary
-from ipc.output import follow_rotation
+from crmsh.invocation import tool_runner
+from crmsh.warm import worker_pool
+from crmsh.warm.process_attributes import ProcessAttributes
+from crmsh.warm.worker import Main, handle_call
+from host.commands import WARM_TOOLS
+from ipc.files.node_directories import NodeDirectories
+from ipc.lazy_import import import_deferred_modules
+from ipc.log.rotation import follow_rotation
+from ipc.system.process_priority import reset_priority
 
 MODULES = (
-    "cib.patches.diff", "crmd.client", "manage.status.locating", "manage.status.text",
+    "cib.patches.diff", "crmd.client", "manage.status.resource_location", "manage.status.text",
     "manage.status.xml_output",
 )  # fmt: skip
-"""What the tools load when they need it."""
+"""Modules that the tools import lazily, preloaded here."""
 READY = 4
-"""So many processes wait."""
+"""The number of idle workers."""
 CALLERS_MAX = 128
-"""So many may wait for a process."""
-GARBAGE = 50_000
-"""So many objects more than before are made before cycles are looked for."""
+"""The listen backlog."""
+GC_THRESHOLD = 50_000
+"""The garbage collection threshold."""
 
 
 def _stamp() -> tuple[int, int]:
-    """Another one once the package has been installed anew: then what is in memory is out of date."""
+    """Return a value that changes whenever Pacekeeper is reinstalled.
+
+    The tool server uses it to detect that it is running outdated code.
+    """
     try:
         found = os.stat(__file__)
     except OSError:
@@ -47,23 +50,23 @@ INSTALLED = _stamp()
 
 
 def main() -> None:
-    """Have processes wait for calls of the tools until standard input ends."""
-    become_ordinary()
+    """Run the server that executes command-line tools in pre-forked workers, until standard input is closed."""
+    reset_priority()
     os.chdir("/")
     os.umask(0o077)
     follow_rotation()
-    tools = load(CARRIED_OUT)
+    tools = load(WARM_TOOLS)
     for module in MODULES:
         importlib.import_module(module)
-    load_what_was_put_off()
-    frame.is_shared = True
-    likeness = Likeness()
+    import_deferred_modules()
+    tool_runner.is_shared = True
+    likeness = ProcessAttributes()
     gc.collect()
     gc.freeze()  # a collection in a fork would touch, and so copy, every page
-    gc.set_threshold(GARBAGE)
+    gc.set_threshold(GC_THRESHOLD)
 
-    def take(connection: socket.socket, taken: Callable[[], object]) -> None:
-        carry_out(connection, tools if _stamp() == INSTALLED else {}, likeness, taken)
+    def serve_call(connection: socket.socket, taken: Callable[[], object]) -> None:
+        handle_call(connection, tools if _stamp() == INSTALLED else {}, likeness, taken)
 
     path = NodeDirectories.from_environment().tools_socket
     path.unlink(missing_ok=True)
@@ -72,12 +75,12 @@ def main() -> None:
     listener.listen(CALLERS_MAX)
     listener.setblocking(False)
     try:
-        pool.keep(listener, take, READY, end=0)
+        worker_pool.run_pool(listener, serve_call, READY, end=0)
     finally:
         path.unlink(missing_ok=True)
 
 
 def load(tools: dict[str, str]) -> dict[str, Main]:
-    """The main function of each tool."""
+    """Import the tools and return their main functions by name."""
     places = {name: place.split(":") for name, place in tools.items()}
     return {name: getattr(importlib.import_module(module), main) for name, (module, main) in places.items()}

@@ -1,7 +1,7 @@
-"""authkeys, the file with the cluster's shared secret.
+"""The parser for authkeys, the file that contains the cluster's shared secrets.
 
-`auth N` names the key that this node seals with; `N METHOD KEY` lines are the keys that it opens with, so that a key
-can be changed on one node after the other. Source: authkeys(5) of Heartbeat 3.0; sha256 and aes256-gcm are ours.
+`auth N` selects the key for outgoing messages. Every `N METHOD KEY` line is accepted for incoming messages, so keys can
+be rotated one node at a time. The format follows authkeys(5) of Heartbeat 3.0, with sha256 and aes256-gcm added.
 """
 
 import os
@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from ipc.problems import Problem, Severity, has_errors
-from ipc.saved_text import as_utf8
+from ipc.text.config_file_errors import Problem, Severity, has_errors
+from ipc.text.encodings import as_utf8
 
 Method = Literal["crc", "md5", "sha1", "sha256", "aes256-gcm"]
 METHODS: tuple[Method, ...] = ("crc", "md5", "sha1", "sha256", "aes256-gcm")
@@ -19,18 +19,17 @@ METHODS: tuple[Method, ...] = ("crc", "md5", "sha1", "sha256", "aes256-gcm")
 FILE_BYTES_MAX = 64 * 1024
 KEY_ID_MAX = 15
 SECRET_BYTES_ADVISED = 16
-"""aes256-gcm derives its keys from the secret: a guessable one is the weakest part."""
+"""The recommended minimum length. aes256-gcm derives its keys from the secret, so the secret must not be guessable."""
 
 _WEAK: dict[Method, str] = {
-    "crc": "crc PROTECTS AGAINST NOTHING but damaged packets: anybody on the network can command this cluster; "
-    "use sha256 or aes256-gcm",
+    "crc": "crc provides NO AUTHENTICATION: anyone on the network can control this cluster; use sha256 or aes256-gcm",
     "md5": "md5 is BROKEN AND DEPRECATED as a digest; use sha256 or aes256-gcm",
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """One numbered line of the file."""
+    """One numbered key in authkeys."""
 
     number: int
     method: Method
@@ -39,7 +38,7 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class AuthKeys:
-    """A valid file: the key to seal with, and all keys by their numbers."""
+    """The content of a valid authkeys file: the active key, and all keys by number."""
 
     active: Key
     keys: dict[int, Key]
@@ -47,19 +46,19 @@ class AuthKeys:
 
 @dataclass(frozen=True, slots=True)
 class AuthKeysResult:
-    """What reading gave: keys when there is no error among the problems."""
+    """The result of parsing authkeys: the problems found, and the keys if there were no errors."""
 
     keys: AuthKeys | None
     problems: tuple[Problem, ...]
 
 
 def read_authkeys(path: Path) -> AuthKeysResult:
-    """Read and check the file: its owner and mode on the open file, then its content."""
+    """Open authkeys, check its owner and mode, and parse it."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
     except OSError as error:
         text = f"cannot be read ({error.strerror})"
-        expected = "a file with `auth N` and `N METHOD KEY`, mode 600"
+        expected = "a readable authkeys file with mode 600 that contains the lines `auth N` and `N METHOD KEY`"
         return AuthKeysResult(None, (Problem("error", path, 0, text, expected=expected),))
     try:
         refusals = check_permissions(os.fstat(descriptor), path, os.geteuid())
@@ -72,16 +71,16 @@ def read_authkeys(path: Path) -> AuthKeysResult:
 
 
 def check_permissions(status: os.stat_result, path: Path, uid: int) -> tuple[Problem, ...]:
-    """A secret that others could read or replace is refused: mode 600, owned by the user that runs."""
+    """Return errors unless the file is a regular file with mode 600 that `uid` owns."""
     if not stat.S_ISREG(status.st_mode):
         return (Problem("error", path, 0, "is not a regular file", expected="a regular file, mode 600"),)
     problems: list[Problem] = []
     mode = stat.S_IMODE(status.st_mode)
     if mode != 0o600:
-        expected = f"600, so that nobody else can read the secret: chmod 600 {path}"
+        expected = f"file mode 600, so that nobody else can read the secret: run 'chmod 600 {path}'"
         problems.append(Problem("error", path, 0, "wrong mode", f"{mode:03o}", expected))
     if status.st_uid != uid:
-        expected = f"uid {uid}, the user that heartbeat runs as: chown {uid} {path}"
+        expected = f"the owner to be uid {uid}, the user that heartbeat runs as: run 'chown {uid} {path}'"
         problems.append(Problem("error", path, 0, "wrong owner", f"uid {status.st_uid}", expected))
     return tuple(problems)
 
@@ -105,7 +104,7 @@ class _Parser:
     problems: list[Problem] = field(default_factory=list)
     found: dict[int, Key] = field(default_factory=dict)
     lines: dict[int, int] = field(default_factory=dict)
-    """Key number -> its line."""
+    """The line number of each key, by key number."""
     auth: int = 0
     auth_line: int = 0
 
@@ -127,34 +126,36 @@ class _Parser:
         elif first.isascii() and first.isdigit():
             self._key(number, first, words[1:])
         else:
-            # The word is not shown: it may be a secret whose number was forgotten.
-            self.report("error", number, "the line is not understood", expected="`auth N` or `N METHOD KEY`")
+            # Do not quote the word. It may be a secret whose key number is missing.
+            self.report("error", number, "syntax error", expected="`auth N` or `N METHOD KEY`")
 
     def _auth(self, number: int, words: list[str]) -> None:
         words = words[:1] if words[1:2] and words[1].startswith("#") else words
         if self.auth_line:
-            self.report("error", number, f"auth is given before, in line {self.auth_line}", expected="one auth line")
+            self.report(
+                "error", number, f"duplicate auth line (first on line {self.auth_line})", expected="one auth line"
+            )
             return
         self.auth_line = number
         if len(words) != 1 or not _is_key_id(words[0]):
-            expected = f"auth N, with the number of a key from 1 to {KEY_ID_MAX}"
-            self.report("error", number, "auth: wrong value", " ".join(words), expected)
+            expected = f"a line 'auth N', where N is a key number from 1 to {KEY_ID_MAX}"
+            self.report("error", number, "auth: invalid value", " ".join(words), expected)
             return
         self.auth = int(words[0])
 
     def _key(self, number: int, first: str, words: list[bytes]) -> None:
         if not _is_key_id(first):
-            self.report("error", number, "wrong key number", first, f"a number from 1 to {KEY_ID_MAX}")
+            self.report("error", number, "invalid key number", first, f"a number from 1 to {KEY_ID_MAX}")
             return
         key_id = int(first)
         if key_id in self.lines:
-            text = f"key {key_id} is given before, in line {self.lines[key_id]}"
-            self.report("error", number, text, expected="each number once")
+            text = f"key {key_id} is already defined on line {self.lines[key_id]}"
+            self.report("error", number, text, expected="unique key numbers")
             return
         self.lines[key_id] = number
         method = words[0].decode("utf-8", errors="replace").lower() if words else ""
         if method not in METHODS:
-            # a word alone may be the key, whose method was forgotten: it is not shown
+            # Do not quote a single word. It may be a secret whose method is missing.
             shown = method if len(words) > 1 else ""
             self.report("error", number, f"key {key_id}: unknown method", shown, "one of " + ", ".join(METHODS))
             return
@@ -165,14 +166,21 @@ class _Parser:
             words = words[:1]
         if method == "crc":
             if words and not words[0].startswith(b"#"):
-                self.report("warning", number, f"key {key_id}: crc uses no key; what follows is ignored")
+                self.report("warning", number, f"key {key_id}: crc uses no key; the rest of the line is ignored")
             words = [b""]
         if not words or words[0].startswith(b"#"):
-            self.report("error", number, f"key {key_id}: no key", expected=f"{key_id} {method} KEY, the key one word")
+            self.report(
+                "error",
+                number,
+                f"key {key_id}: the secret is missing",
+                expected=f"a line of the form '{key_id} {method} KEY', with no spaces in KEY",
+            )
             return
         if len(words) > 1:
-            text = f"key {key_id}: the key is its first word, as for the classic program; what follows is ignored"
-            self.report("warning", number, text, expected=f"{key_id} {method} KEY, the key one word")
+            text = f"key {key_id}: only the first word is used as the secret, as in classic Heartbeat"
+            self.report(
+                "warning", number, text, expected=f"a line of the form '{key_id} {method} KEY', with no spaces in KEY"
+            )
         if method in _WEAK:
             self.report("warning", number, f"key {key_id}: {_WEAK[method]}")
         elif method == "aes256-gcm" and len(words[0]) < SECRET_BYTES_ADVISED:
@@ -181,12 +189,12 @@ class _Parser:
         self.found[key_id] = Key(key_id, method, words[0])
 
     def check(self) -> None:
-        """The rules that concern more than one line."""
+        """Check that an `auth` line exists and refers to a defined key."""
         if not self.auth_line:
             self.report("error", 0, "no auth line", expected="`auth N`, naming the key to use")
         elif self.auth and self.auth not in self.lines:
             expected = f"a line `{self.auth} METHOD KEY`"
-            self.report("error", self.auth_line, "auth: there is no key of this number", str(self.auth), expected)
+            self.report("error", self.auth_line, "auth: undefined key number", str(self.auth), expected)
 
     def keys(self) -> AuthKeys:
         return AuthKeys(self.found[self.auth], dict(sorted(self.found.items())))

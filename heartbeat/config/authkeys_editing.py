@@ -1,22 +1,22 @@
-"""Keys in authkeys, with everything else in the file as somebody wrote it."""
+"""Add, activate and remove keys in authkeys, preserving the rest of the file."""
 
 import re
 
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf_editing import CannotChange
-from ipc.digits import is_number
+from ipc.text.integer_parsing import is_number
 
 METHOD = "aes256-gcm"
-"""Of the keys that are added."""
+"""The method of newly added keys."""
 
 
 def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
-    """The file with another key. Raises CannotChange."""
+    """Return the file content with a key added. Raises CannotChange."""
     known = keys.keys.get(number)
     if known is not None:
         if known.method == METHOD and known.secret == secret:
             return data
-        raise CannotChange(f"key {number} is another one here")
+        raise CannotChange(f"a different key with number {number} already exists on this node")
     lines = data.splitlines(keepends=True)
     last = max(index for index, line in enumerate(lines) if _number(line) is not None)
     end = b"\r\n" if lines[last].endswith(b"\r\n") else b"\n"
@@ -26,10 +26,10 @@ def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
     return b"".join(lines)
 
 
-def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
-    """The file with this key as the one to seal with. Raises CannotChange."""
+def with_active_key(data: bytes, keys: AuthKeys, number: int) -> bytes:
+    """Return the file content with key `number` as the active key. Raises CannotChange."""
     if number not in keys.keys:
-        raise CannotChange(f"there is no key {number} here")
+        raise CannotChange(f"key {number} does not exist on this node (in authkeys)")
     if number == keys.active.number:
         return data
     lines = data.splitlines(keepends=True)
@@ -39,14 +39,19 @@ def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
 
 
 def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
-    """The file with this key alone, which must be the one to seal with. Raises CannotChange."""
+    """Return the content of authkeys with all keys removed except one.
+
+    The argument `but` is the number of the key to keep, which must be the active key. Raises CannotChange.
+    """
     if but != keys.active.number:
-        raise CannotChange(f"key {keys.active.number} is sealed with here, not {but}")
+        raise CannotChange(
+            f"cannot remove the other keys: the active key on this node is {keys.active.number}, not {but}"
+        )
     return b"".join(line for line in data.splitlines(keepends=True) if _number(line) in (None, but))
 
 
 def _number(line: bytes) -> int | None:
-    """Of the key that stands in a line."""
+    """Return the number of the key that a line defines, or None."""
     word = _first_word(line)
     return int(word) if is_number(word) else None
 

@@ -1,7 +1,7 @@
-"""corosync.conf as sections and values, and changes that leave all other lines as they are. Pure.
+"""A pure parser and editor for corosync.conf. Edits preserve all other lines.
 
-A path is what leads to a value, with dots: `quorum.device.model`. Source: corosync.conf(5), and what `corosync -t`
-takes.
+A value is addressed by a dotted path, such as `quorum.device.model`. The grammar follows corosync.conf(5) and the
+behaviour of `corosync -t`.
 """
 
 import hashlib
@@ -11,30 +11,30 @@ from dataclasses import dataclass, field
 
 BYTES_MAX = 1 << 20
 LINE_BYTES_MAX = 510
-"""Corosync reads no longer one."""
+"""The longest line that Corosync can read."""
 DEPTH_MAX = 16
 REPEATED = frozenset({"node", "interface", "member", "logger_subsys", "logging_daemon"})
-"""Sections of which each stands for another thing. Others of one name are parts of the same."""
+"""Sections in which each occurrence is a separate object. Other sections with the same name are merged."""
 _NAME = re.compile(r"[\w-]+", re.ASCII)
 _BLANKS = " \t\r\n\xa0"
-_MARK_OF_EDITORS = "\ufeff"
+_BYTE_ORDER_MARK = "\ufeff"
 
 
 class BadConf(ValueError):
-    """What can't be read, or can't be written. `line` counts from 1; 0: no line is to blame."""
+    """A syntax error in corosync.conf, or an invalid edit. `line` starts at 1, and is 0 if no line applies."""
 
     def __init__(self, text: str, line: int = 0) -> None:
         super().__init__(text)
         self.text, self.line = text, line
 
     def at(self, source: object) -> str:
-        """With the file's name before it."""
+        """Return the message prefixed with the file name and line number."""
         return f"{source}{f':{self.line}' if self.line else ''}: {self.text}"
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """`key: value`."""
+    """A `key: value` line of corosync.conf."""
 
     key: str
     value: str
@@ -43,7 +43,10 @@ class Entry:
 
 @dataclass(slots=True)
 class Section:
-    """What stands between two braces, on the lines `line` and `end`; the whole file is one without a name."""
+    """A section of corosync.conf, such as `totem { ... }`.
+
+    `line` and `end` are its first and last line numbers. The whole file is represented by a section without a name.
+    """
 
     name: str
     line: int
@@ -52,54 +55,54 @@ class Section:
     sections: list["Section"] = field(default_factory=list)
 
     def below(self, path: str) -> list["Section"]:
-        """All sections that a path leads to, in the order of the file."""
+        """Return all subsections that match a dotted path, such as `nodelist.node`, in file order."""
         found = [self]
         for name in filter(None, path.split(".")):
             found = [each for section in found for each in section.sections if each.name == name]
         return found
 
     def all(self, path: str) -> list[str]:
-        """All values of a path."""
+        """Return all values that match a dotted path, such as `nodelist.node.name`."""
         place, _, key = path.rpartition(".")
         return [entry.value for section in self.below(place) for entry in section.entries if entry.key == key]
 
     def get(self, path: str, default: str = "") -> str:
-        """The one that counts, which is the last."""
+        """Return the effective value at a dotted path, which is the last one in the file."""
         return next(reversed(self.all(path)), default)
 
     def paths(self) -> Iterator[tuple[str, str]]:
-        """Each value behind its path."""
+        """Yield the dotted path and value of every entry."""
         yield from ((entry.key, entry.value) for entry in self.entries)
         for section in self.sections:
             yield from ((f"{section.name}.{path}", value) for path, value in section.paths())
 
 
 def decoded(data: bytes) -> str:
-    """The text of a file; `encoded` makes the same bytes of it, whatever they were."""
+    """Decode file content losslessly, so that `encoded` restores bytes that are not valid UTF-8."""
     return data.decode(errors="surrogateescape")
 
 
 def encoded(text: str) -> bytes:
-    """See `decoded`."""
+    """Convert text from `decoded` back to the original bytes."""
     return text.encode(errors="surrogateescape")
 
 
 def readable(text: str) -> str:
-    """For people: with a mark for each byte that is no character."""
+    """Return the text for display, with a replacement character for each invalid byte."""
     return encoded(text).decode(errors="replace")
 
 
 def parse(text: str) -> Section:
-    """Raises BadConf."""
+    """Parse corosync.conf and return the root section. Raises BadConf."""
     if len(text) > BYTES_MAX:
-        raise BadConf(f"it is longer than {BYTES_MAX >> 20} MiB")
+        raise BadConf(f"the file is larger than {BYTES_MAX >> 20} MiB")
     if "\0" in text:
-        raise BadConf("it is no text that Corosync reads: save it as UTF-8", text.count("\n", 0, text.index("\0")) + 1)
-    within, lines = [Section("", 0)], _lines(text.removeprefix(_MARK_OF_EDITORS))
+        raise BadConf("the file contains a NUL byte; save it as UTF-8", text.count("\n", 0, text.index("\0")) + 1)
+    within, lines = [Section("", 0)], _lines(text.removeprefix(_BYTE_ORDER_MARK))
     for number, line in enumerate(lines, 1):
         words = line.strip(_BLANKS)
         if "\r" in words and len(lines) == 1:
-            raise BadConf("its lines end with a carriage return alone, and Corosync reads them as one", number)
+            raise BadConf("Corosync cannot read CR line endings; save the file with LF line endings", number)
         if not words or words.startswith("#"):
             continue
         if "{" in words:
@@ -110,11 +113,11 @@ def parse(text: str) -> Section:
         elif words != "}":
             raise BadConf(f"'{words[:80]}': expected 'NAME: VALUE', 'SECTION {{' or '}}'", number)
         elif len(within) == 1:
-            raise BadConf("'}' without a section that it ends", number)
+            raise BadConf("unmatched '}'", number)
         else:
             within.pop().end = number
     if len(within) > 1:
-        raise BadConf(f"the section '{within[-1].name}' has no end: expected '}}'", within[-1].line)
+        raise BadConf(f"the section '{within[-1].name}' is not closed: expected '}}'", within[-1].line)
     within[0].end = len(lines) + 1
     return within[0]
 
@@ -125,52 +128,65 @@ def _opened(words: str, number: int, within: list[Section]) -> Section:
     if rest or not section.name:
         raise BadConf(f"'{words[:80]}': expected 'SECTION {{' on a line of its own", number)
     if len(within) > DEPTH_MAX:
-        raise BadConf(f"the section '{section.name}' is inside of {DEPTH_MAX} others", number)
+        raise BadConf(f"the section '{section.name}' is nested more than {DEPTH_MAX} levels deep", number)
     within[-1].sections.append(section)
     return section
 
 
-def mark_of(root: Section) -> bytes:
-    """The same for files that say the same, whatever their comments, their layout and the order of their values."""
+def config_digest(root: Section) -> bytes:
+    """Return a digest of the configuration that ignores comments, layout and the order of values."""
 
-    def said(section: Section) -> object:
+    def content(section: Section) -> object:
         values = {entry.key: entry.value for entry in section.entries}
         inner = sorted(section.sections, key=lambda each: each.name)
-        return section.name, sorted(values.items()), [said(each) for each in inner]
+        return section.name, sorted(values.items()), [content(each) for each in inner]
 
-    return hashlib.sha256(ascii(said(root)).encode()).digest()
+    return hashlib.sha256(ascii(content(root)).encode()).digest()
 
 
-# Changes. Each takes a text and returns another one; a `Section` that is given was read from that very text.
+# Editing. Each function returns a new text. A `Section` argument must have been parsed from the same text.
 
 
 def with_value(text: str, path: str, value: str, index: int | None = None) -> str:
-    """Set a value; sections that lead to it are made. `index`: which of several nodes or the like. Raises BadConf."""
+    """Return the text with a value set, creating missing sections.
+
+    `index` selects one of several repeated sections, such as nodes. Raises BadConf.
+    """
     if not all(map(_NAME.fullmatch, path.split("."))) or "." not in path:
-        raise BadConf(f"'{path}' is no path: expected sections and a name with dots between them, as totem.token")
+        raise BadConf(f"'{path}' is not a valid path: expected SECTION.NAME, such as totem.token")
     place, _, key = path.rpartition(".")
     root = parse(text)
     sections = root.below(place)
     if index is not None and not 0 <= index < len(sections):
-        raise BadConf(f"there is no section {place} number {index}: there are {len(sections)}, counted from 0")
+        raise BadConf(f"there is no {place} section with index {index}: the file has {len(sections)}, numbered from 0")
     if index is not None:
         return with_entry(text, sections[index], key, value)
     if not sections:
-        return with_value(_with_place(text, place), path, value)
+        return with_value(_with_parent_sections(text, place), path, value)
     if len(sections) > 1 and REPEATED & set(place.split(".")):
-        raise BadConf(f"there are {len(sections)} sections {place}: say behind the value which one, counted from 0")
+        raise BadConf(
+            f"there are {len(sections)} {place} sections: select one by adding its index after the value (0 "
+            "is the first)"
+        )
     return with_entry(text, next((each for each in reversed(sections) if each.all(key)), sections[-1]), key, value)
 
 
-def _with_place(text: str, place: str) -> str:
+def _with_parent_sections(text: str, place: str) -> str:
     above, _, name = place.rpartition(".")
     outer = parse(text).below(above)
-    return with_section(text, outer[-1], name, {}) if outer else _with_place(_with_place(text, above), place)
+    return (
+        with_section(text, outer[-1], name, {})
+        if outer
+        else _with_parent_sections(_with_parent_sections(text, above), place)
+    )
 
 
 def with_entry(text: str, section: Section, key: str, value: str) -> str:
-    """Set a value of a section: where it stands, else behind the last one. Raises BadConf."""
-    lines, said = _lines(text), _said(key, value)
+    """Return the text of corosync.conf with `key` set to `value` in `section`.
+
+    An existing entry is replaced, and a new one is appended. Raises BadConf.
+    """
+    lines, said = _lines(text), _format_entry(key, value)
     present = [entry for entry in section.entries if entry.key == key]
     for entry in present:
         old = lines[entry.line - 1]
@@ -182,11 +198,14 @@ def with_entry(text: str, section: Section, key: str, value: str) -> str:
 
 
 def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]) -> str:
-    """Add a section: behind the last one of its name, else at the end of `outer`. Raises BadConf."""
+    """Return the text of corosync.conf with a new section called `name` inside the section `outer`.
+
+    It follows the last section of the same name or, if there is none, goes at the end of `outer`. Raises BadConf.
+    """
     lines = _lines(text)
     indent = _inner_indent(lines, outer)
     inner = indent + _step(lines)
-    new = [f"{indent}{name} {{", *(inner + _said(*each) for each in values.items()), f"{indent}}}"]
+    new = [f"{indent}{name} {{", *(inner + _format_entry(*each) for each in values.items()), f"{indent}}}"]
     alike = outer.below(name)
     behind = alike[-1].end if alike else outer.end - 1
     is_apart = not outer.name and behind and lines[behind - 1].strip()
@@ -194,29 +213,29 @@ def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]
 
 
 def without_value(text: str, path: str) -> str:
-    """Drop all values of a path. Raises BadConf."""
+    """Return the text with all values at a dotted path removed. Raises BadConf."""
     place, _, key = path.rpartition(".")
     gone = {entry.line for each in parse(text).below(place) for entry in each.entries if entry.key == key}
     return "".join(line for number, line in enumerate(_lines(text), 1) if number not in gone)
 
 
 def without_section(text: str, section: Section) -> str:
-    """Drop a section with all that is in it."""
+    """Return the text with a section and its content removed."""
     lines = _lines(text)
     return "".join((*lines[: section.line - 1], *lines[section.end :]))
 
 
-def _said(key: str, value: str) -> str:
+def _format_entry(key: str, value: str) -> str:
     line = f"{key}: {value}"
     if not value.strip() or not value.isprintable() or "{" in value:
-        raise BadConf(f"{value[:80]!r} can't be the value of {key}: expected one line of text without '{{'")
+        raise BadConf(f"invalid value {value[:80]!r} for {key}: expected one line of text without '{{'")
     if len(encoded(line)) > LINE_BYTES_MAX - 4 * DEPTH_MAX:
-        raise BadConf(f"the value of {key} is longer than a line that Corosync reads")
+        raise BadConf(f"the value of {key} exceeds Corosync's maximum line length")
     return line
 
 
 def _lines(text: str) -> list[str]:
-    """With their ends. Only a newline ends one."""
+    """Split the text at newline characters only, keeping the line endings."""
     return re.findall(r"[^\n]*\n|[^\n]+", text)
 
 
@@ -239,5 +258,5 @@ def _inner_indent(lines: list[str], section: Section) -> str:
 
 
 def _step(lines: list[str]) -> str:
-    """By how much this file indents."""
+    """Return one level of indentation as used in the file."""
     return next((_indent(line) for line in lines if line.strip() and _indent(line)), "    ")

@@ -1,7 +1,7 @@
-"""ha.cf, the classic configuration file of the messaging layer, read into a frozen value.
+"""The parser for ha.cf, the configuration file of the messaging layer.
 
-All problems of a file are collected and told together; with an error among them there is no configuration. What each
-directive means here is in docs/user/classic-files.md. Source of the grammar: ha.cf(5) of Heartbeat 3.0.
+The parser collects all problems in the file and returns a configuration only if none is an error. The grammar follows
+ha.cf(5) of Heartbeat 3.0. `heartbeat.config.ha_cf_reference` documents the directives.
 """
 
 import difflib
@@ -11,16 +11,23 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport, StonithLine
-from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, OF_THE_RING, OF_VOTEQUORUM, UNSUPPORTED, HaCfSoFar
+from heartbeat.config.cib_import_settings import NOTHING_NAMED, ForImport, StonithLine
+from heartbeat.config.ha_cf_directives import (
+    ACCEPTED,
+    DIRECTIVES,
+    IGNORED_WITH_COROSYNC,
+    REJECTED_WITH_COROSYNC,
+    UNSUPPORTED,
+    HaCfDraft,
+)
 from heartbeat.config.ha_cf_values import BadValue
-from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterPlace, Link, Mcast, describe
+from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Link, Mcast, describe
 from heartbeat.messages import ClusterSettings, Engine
-from heartbeat.tiebreak.evidence import Tiebreakers
-from heartbeat.timing import Timing
-from ipc.problems import Problem, Severity, is_plain, lines_of
-from ipc.saved_text import as_utf8
-from ipc.units import Milliseconds
+from heartbeat.protocol_timeouts import Timing
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
+from ipc.text.config_file_errors import Problem, Severity, is_plain, lines_of
+from ipc.text.encodings import as_utf8
+from ipc.time_units import Milliseconds
 
 FILE_BYTES_MAX = 256 * 1024
 KEEPALIVE_DEFAULT = Milliseconds(1000)
@@ -28,10 +35,10 @@ DEADTIME_DEFAULT = Milliseconds(30_000)
 CRMD_RESTART_BOUND_DEFAULT = Milliseconds(5000)
 STOP_GRACE_DEFAULT = Milliseconds(0)
 STOP_GRACE_WITH_ARBITER = Milliseconds(5000)
-"""The node that does not get the vote stops its services, and the other one can wait for that."""
+"""The default stop-grace with an arbiter. It gives the node that loses the vote time to stop its resources."""
 
 _ANNOTATION = re.compile(r"-{5,}.*$")
-"""A row of dashes behind a value, with a remark: seen where people copied the file from a printed page."""
+"""Matches a row of dashes and a comment after a value, as found in files copied from printed tutorials."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,64 +63,69 @@ class HaConfig:
     realtime: bool = True
     rtprio: int | None = None
     streamport: int | None = None
-    """TCP port of the streams; None: the UDP port of the link that they accompany."""
+    """The TCP port for message streams. None selects the port number of each UDP link."""
     crmd_restart_bound: Milliseconds = CRMD_RESTART_BOUND_DEFAULT
     stop_grace: Milliseconds = STOP_GRACE_DEFAULT
-    arbiter: ArbiterPlace | None = None
+    arbiter: ArbiterAddress | None = None
     wait_for_all: bool = False
     no_facility: bool = False
-    """`logfacility none`: not even as a unit of systemd."""
+    """Whether `logfacility none` disables the system log, even under systemd."""
     remote_commands: bool = True
-    """Root on another node may run commands here."""
+    """Whether root on another node may run commands on this node."""
     engine: Engine = "heartbeat"
-    """With `corosync`, `nodes` and `links` are empty, and keepalive, warntime and deadtime say nothing."""
+    """The cluster stack. With Corosync, `nodes` and `links` are empty, and the heartbeat timeouts are unused."""
     udpport: int = UDP_PORT_DEFAULT
-    """With `corosync`: the streams' port unless `streamport` is given. Otherwise each link has its own."""
+    """The default stream port with Corosync. With the native stack, each link stores its own port."""
 
     def timing(self) -> Timing:
-        """What of it membership keeps."""
+        """Return the timeouts that the membership protocol uses."""
         return Timing(self.keepalive, self.warntime, self.deadtime, self.initdead)
 
     def ties(self) -> Tiebreakers:
-        """What of it decides whether a node may go on alone."""
+        """Return the tiebreaker settings, which decide whether a node of a two-node cluster may continue without its
+        peer.
+        """
         return Tiebreakers("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
 
     def settings(self) -> ClusterSettings:
-        """What of it the controller needs."""
+        """Return the settings that the controller needs."""
         arbiter = "" if self.arbiter is None else self.arbiter.name
         return ClusterSettings(
             self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug, self.engine
         )
 
     def for_import(self) -> ForImport:
-        """What of it goes into the CIB with haresources."""
+        """Return the ha.cf settings that are needed to convert a classic haresources configuration into a CIB."""
         return ForImport(self.nodes, self.auto_failback, self.stonith)
 
 
 @dataclass(frozen=True, slots=True)
 class HaConfigResult:
-    """What reading gave: a configuration when there is no error among the problems."""
+    """The result of parsing ha.cf: the problems found, and the configuration if there were no errors."""
 
     config: HaConfig | None
     problems: tuple[Problem, ...]
     link_lines: Mapping[Link, int] = field(default_factory=dict)
-    """Where each link stands."""
+    """The line number of each link."""
     lines: Mapping[str, int] = field(default_factory=dict)
-    """Where each directive stands last."""
+    """The number of the last line on which each directive appears."""
     named: ForImport = NOTHING_NAMED
-    """What the other files are checked against, also where this one has errors; no nodes where their line has one."""
+    """The settings against which other files are checked, even if ha.cf has errors.
+
+    The node list is empty if a `node` line is invalid.
+    """
     dispensable: frozenset[Link] = frozenset()
-    """Links that earlier versions ignored: a node that has others starts where these can't be."""
+    """Links that earlier versions ignored. If they are unusable, the node still starts with its other links."""
 
 
 def read_ha_cf(path: Path, local_node: str) -> HaConfigResult:
-    """Read and check the file; a file that can't be read is a problem like others."""
+    """Read and validate ha.cf. A read error is returned as a problem, not raised."""
     try:
         with path.open("rb") as file:
             data = file.read(FILE_BYTES_MAX + 1)
     except OSError as error:
         text = f"cannot be read ({error.strerror})"
-        expected = "a file with the directives of ha.cf(5)"
+        expected = "a readable configuration file in the format described in ha.cf(5)"
         return HaConfigResult(None, (Problem("error", path, 0, text, expected=expected),))
     return parse_ha_cf(data, path, local_node)
 
@@ -140,11 +152,11 @@ def parse_ha_cf(data: bytes, path: Path, local_node: str) -> HaConfigResult:
 
 @dataclass(slots=True)
 class _Parser:
-    """Collects values and problems line by line."""
+    """Parses ha.cf line by line, collecting its settings and any errors or warnings."""
 
     path: Path
     problems: list[Problem] = field(default_factory=list)
-    draft: HaCfSoFar = field(default_factory=HaCfSoFar)
+    draft: HaCfDraft = field(default_factory=HaCfDraft)
 
     def report(
         self, severity: Severity, line: int, text: str, value: str = "", expected: str = "", column: int = 0
@@ -156,15 +168,17 @@ class _Parser:
         if not words:
             return
         if not all(is_plain(word) for word in words):
-            self.report("error", number, "a word is no plain text", expected="printable characters in UTF-8")
+            self.report(
+                "error", number, "the line contains an invalid character", expected="printable characters in UTF-8"
+            )
             return
         name = words[0].lower().replace("-", "_")
         directive = DIRECTIVES.get(name)
         if directive is None:
-            self._not_understood(number, words, name)
+            self._report_unused_directive(number, words, name)
             return
         if directive.once and name in self.draft.seen:
-            text = f"{words[0]} is given again (first in line {self.draft.seen[name]}); the last one counts"
+            text = f"{words[0]} is already set on line {self.draft.seen[name]}; the last value is used"
             self.report("warning", number, text)
         self.draft.seen[name] = number
         if directive.has_commas:
@@ -181,10 +195,10 @@ class _Parser:
         except BadValue as error:
             self.draft.failed.add(name)
             column = line.find(error.value, line.find(words[0]) + len(words[0])) + 1
-            self.report("error", number, f"{words[0]}: wrong value", error.value, error.expected, column)
+            self.report("error", number, f"{words[0]}: invalid value", error.value, error.expected, column)
 
     def _words(self, number: int, line: str) -> list[str]:
-        """The words before a comment; a row of dashes with a remark behind a value is left out, and told."""
+        """Split a line into words, dropping any comment. Warn about a comment that begins with a row of dashes."""
         if "\0" in line:
             self.report("error", number, "the line contains a NUL byte", expected="text")
             return []
@@ -195,8 +209,8 @@ class _Parser:
                 words.append(value)
             if comment:
                 if value:
-                    text = f"{words[0]}: a comment begins in the middle of a word; the word ends there"
-                    self.report("warning", number, text, expected="a blank before #")
+                    text = f"{words[0]}: '#' in the middle of a word begins a comment; the rest of the line is ignored"
+                    self.report("warning", number, text, expected="a space before #")
                 break
         text = " ".join(words)
         annotation = _ANNOTATION.search(text)
@@ -205,10 +219,10 @@ class _Parser:
         kept = text[: annotation.start()].split()
         if not kept:
             return words
-        self.report("warning", number, f"{kept[0]}: ignored what follows the value", annotation[0])
+        self.report("warning", number, f"{kept[0]}: ignoring the text after the value", annotation[0])
         return kept
 
-    def _not_understood(self, number: int, words: list[str], name: str) -> None:
+    def _report_unused_directive(self, number: int, words: list[str], name: str) -> None:
         if name in ACCEPTED:
             self.report("info", number, f"{words[0]} has no effect: {ACCEPTED[name]}")
         elif name in UNSUPPORTED:
@@ -220,33 +234,39 @@ class _Parser:
             self.report("warning", number, "unknown directive, the line is ignored", words[0], expected)
 
     def check(self, local_node: str) -> None:
-        """The rules that concern more than one line."""
+        """Validate the ha.cf settings that depend on each other across several lines."""
         if "engine" in self.draft.failed:
-            return  # what else is needed depends on it
+            return  # the remaining rules depend on the cluster stack
         if self.draft.engine == "corosync":
             self._check_for_corosync()
             return
-        self._take_case(local_node)
+        self._normalise_case(local_node)
         self._check_nodes(local_node)
         self._check_links()
         self._check_times()
         if "auto_failback" not in self.draft.seen:
-            self.report("warning", 0, "auto_failback is not given; legacy is assumed, which acts as on")
+            self.report("warning", 0, "auto_failback is not set; using 'legacy', which is the same as 'on'")
 
     def _check_for_corosync(self) -> None:
-        """Nodes, links, times and quorum are Corosync's: what this file says of them is named, and dropped."""
+        """Report and discard the ha.cf directives that do not apply when the cluster runs on Corosync.
+
+        Nodes, links, timeouts and quorum are then configured in corosync.conf.
+        """
         draft = self.draft
         for name, line in draft.seen.items():
-            if name in OF_THE_RING:
-                self.report("info", line, f"{name} has no effect with engine corosync: {OF_THE_RING[name]}")
-            elif name in OF_VOTEQUORUM:
-                expected = f"instead of this line {OF_VOTEQUORUM[name]}"
-                self.report("error", line, f"{name}: does not exist with engine corosync", expected=expected)
+            if name in IGNORED_WITH_COROSYNC:
+                self.report("info", line, f"{name} has no effect with engine corosync: {IGNORED_WITH_COROSYNC[name]}")
+            elif name in REJECTED_WITH_COROSYNC:
+                expected = f"{REJECTED_WITH_COROSYNC[name]} instead of this line"
+                self.report("error", line, f"{name}: not supported with engine corosync", expected=expected)
         draft.nodes, draft.links = [], []
-        draft.durations = {name: value for name, value in draft.durations.items() if name not in OF_THE_RING}
+        draft.durations = {name: value for name, value in draft.durations.items() if name not in IGNORED_WITH_COROSYNC}
 
-    def _take_case(self, local_node: str) -> None:
-        """Take the names of nodes in small letters, as the classic program does, where this machine's own is so."""
+    def _normalise_case(self, local_node: str) -> None:
+        """Convert the node names in ha.cf to lower case, as classic Heartbeat does.
+
+        Do so only if this is needed for one of them to match the local host name.
+        """
         draft = self.draft
         names = [name for name, _ in draft.nodes]
         if local_node in names or local_node not in [name.lower() for name in names]:
@@ -258,7 +278,7 @@ class _Parser:
             else each
             for each in draft.stonith
         ]
-        text = "the names of the nodes are taken in small letters, as `uname -n` prints this machine's"
+        text = "node names are converted to lower case to match the output of `uname -n` on this machine"
         self.report("info", draft.seen["node"], text)
 
     def _check_nodes(self, local_node: str) -> None:
@@ -266,8 +286,8 @@ class _Parser:
         first: dict[str, int] = {}
         for name, line in draft.nodes:
             if name in first:
-                expected = "each node once"
-                self.report("error", line, f"node: given before, in line {first[name]}", name, expected)
+                expected = "unique node names"
+                self.report("error", line, f"node: already listed on line {first[name]}", name, expected)
             first.setdefault(name, line)
         self._check_cases(first)
         self._check_arbiter(first)
@@ -279,11 +299,17 @@ class _Parser:
         if not first:
             if "node" not in draft.seen:
                 self.report(
-                    "error", 0, "no node directive", expected="node NAME for each node, as `uname -n` prints it"
+                    "error",
+                    0,
+                    "no node directive",
+                    expected="a line 'node NAME' for each node, where NAME is the output of `uname -n` on that node",
                 )
         elif local_node not in first:
             listed = ", ".join(first)
-            expected = f"a node directive with the name that `uname -n` prints here; listed are {listed}"
+            expected = (
+                "ha.cf to list this machine's host name (`uname -n`) in a node directive, but the listed "
+                f"nodes are {listed}"
+            )
             self.report("error", draft.seen["node"], "node: this machine is not among the nodes", local_node, expected)
 
     def _check_arbiter(self, first: Mapping[str, int]) -> None:
@@ -292,21 +318,23 @@ class _Parser:
             return
         line = self.draft.seen["arbiter"]
         if arbiter.name in first:
-            expected = "a third machine, which is no node of this cluster"
-            self.report("error", line, "arbiter: is a node of this cluster", arbiter.name, expected)
+            expected = "a third machine that is not a cluster node"
+            self.report("error", line, "arbiter: must not be a cluster node", arbiter.name, expected)
         elif len(first) != 2:
             self.report(
-                "warning", line, f"arbiter has no effect: it decides between two nodes, and {len(first)} are listed"
+                "warning", line, f"arbiter has no effect: it requires exactly two nodes, but ha.cf lists {len(first)}"
             )
 
     def _check_cases(self, first: Mapping[str, int]) -> None:
-        """No two nodes differ by upper and lower case alone: the names are host names."""
+        """Reject node names that differ only in case, because host names are case-insensitive."""
         folded: dict[str, str] = {}
         for name, line in first.items():
             other = folded.setdefault(name.lower(), name)
             if other != name:
-                expected = f"each node once; {other} is in line {first[other]}"
-                self.report("error", line, "node: differs from another only in upper and lower case", name, expected)
+                expected = f"unique node names; the name {other} is already on line {first[other]}"
+                self.report(
+                    "error", line, "node: two node names are the same except for upper and lower case", name, expected
+                )
 
     def _check_links(self) -> None:
         draft = self.draft
@@ -316,7 +344,7 @@ class _Parser:
         seen: dict[Link, int] = {}
         for link, line in draft.links:
             if link in seen:
-                self.report("warning", line, f"{describe(link)} is given before, in line {seen[link]}")
+                self.report("warning", line, f"{describe(link)} is already defined on line {seen[link]}")
             seen.setdefault(link, line)
         after = draft.seen.get("udpport")
         port = draft.numbers.get("udpport")
@@ -326,7 +354,7 @@ class _Parser:
             if after and line < after and not isinstance(link, Mcast) and link.port != port
         ]
         if early:
-            text = f"udpport comes after the link in line {early[0]}, which keeps the port known until there"
+            text = f"udpport does not apply to the earlier link on line {early[0]}; move udpport above that line"
             self.report("warning", after or 0, text)
 
     def _check_times(self) -> None:
@@ -338,11 +366,14 @@ class _Parser:
             expected = f"more than keepalive, which is {keepalive}ms"
             self.report("error", self._line("deadtime", "keepalive"), "deadtime: too short", f"{deadtime}ms", expected)
         elif (given := draft.durations.get("warntime", warntime)) != warntime:
-            text = f"warntime: out of range, {warntime}ms is used"
+            text = f"warntime: the value is out of range, so {warntime}ms is used instead"
             expected = f"between keepalive ({keepalive}ms) and deadtime ({deadtime}ms)"
             self.report("warning", self._line("warntime"), text, f"{given}ms", expected)
         elif deadtime < 3 * keepalive:
-            text = f"deadtime ({deadtime}ms) is less than three times keepalive: two lost packets mean death"
+            text = (
+                f"deadtime ({deadtime}ms) is less than three times keepalive: two dropped packets can cause "
+                "a node to be declared lost"
+            )
             self.report("warning", self._line("deadtime", "keepalive"), text)
         if initdead < deadtime:
             expected = f"at least deadtime, which is {deadtime}ms"
@@ -355,12 +386,12 @@ class _Parser:
         durations = self.draft.durations
         keepalive = durations.get("keepalive", KEEPALIVE_DEFAULT)
         deadtime = durations.get("deadtime", DEADTIME_DEFAULT)
-        # Half of deadtime, as the classic program; between the two where keepalive is longer than that.
+        # Half of deadtime, as in classic Heartbeat. If keepalive is longer than that, use the midpoint.
         half = Milliseconds(deadtime // 2)
         usual = half if half > keepalive else Milliseconds((keepalive + deadtime) // 2)
         warntime = durations.get("warntime", usual)
         if not keepalive < warntime < deadtime:
-            warntime = usual  # it only says when late packets are worth a line in the log
+            warntime = usual  # not an error, because warntime does not decide when a node is lost
         initdead = durations.get("initdead", Milliseconds(2 * deadtime))
         return keepalive, warntime, deadtime, initdead
 

@@ -1,121 +1,121 @@
-"""The directives of ha.cf: those that are understood with their values, and those that are only known."""
+"""The tables of supported and ignored ha.cf directives, and the functions that parse their values."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from heartbeat.addresses import is_ipv6, parsed
 from heartbeat.config import ha_cf_values as values
-from heartbeat.config.classic_lines import StonithLine
-from heartbeat.config.engine import ENGINES
+from heartbeat.config.cib_import_settings import StonithLine
+from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.ha_cf_values import BadValue
-from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterPlace, Bcast, Link, Mcast, Ucast
+from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Bcast, Link, Mcast, Ucast
+from heartbeat.ip_addresses import is_ipv6, parsed
 from heartbeat.messages import Engine
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 
 @dataclass(slots=True)
-class HaCfSoFar:
-    """What was read of the file so far."""
+class HaCfDraft:
+    """The values collected while parsing ha.cf."""
 
     seen: dict[str, int] = field(default_factory=dict)
-    """Directive -> its last line."""
+    """The number of the last line on which each directive appeared."""
     failed: set[str] = field(default_factory=set)
-    """Directives with a wrong value, which further checks leave alone."""
+    """Directives with an invalid value. Later checks skip them."""
     durations: dict[str, Milliseconds] = field(default_factory=dict)
     numbers: dict[str, int] = field(default_factory=dict)
     words: dict[str, str | None] = field(default_factory=dict)
     nodes: list[tuple[str, int]] = field(default_factory=list)
     links: list[tuple[Link, int]] = field(default_factory=list)
     dispensable: set[Link] = field(default_factory=set)
-    """Those of `ucast6`, `mcast6` and `udp`."""
+    """The links from `ucast6`, `mcast6` and `udp` lines, which earlier versions ignored."""
     ping: list[str] = field(default_factory=list)
     stonith: list[StonithLine] = field(default_factory=list)
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
     realtime: bool = True
     remote_commands: bool = True
-    arbiter: ArbiterPlace | None = None
+    arbiter: ArbiterAddress | None = None
     wait_for_all: bool = False
     waits_as_two: bool = False
-    """`wait_for_all` holds only while there are no more than two nodes."""
+    """Whether `wait_for_all` applies only to clusters of at most two nodes."""
     engine: Engine = "heartbeat"
 
 
-Take = Callable[[HaCfSoFar, int, list[str]], list[str]]
-"""Puts the words of a line into the draft; returns warnings. Raises BadValue."""
+DirectiveParser = Callable[[HaCfDraft, int, list[str]], list[str]]
+"""A function that stores the values of one line in the draft and returns warnings. It may raise BadValue."""
 
 
 @dataclass(frozen=True, slots=True)
 class Directive:
-    """How a directive's line looks."""
+    """The syntax of an ha.cf directive and the function that parses it."""
 
     form: str
-    """As it is shown to people."""
-    take: Take
+    """The syntax as shown in help and error messages."""
+    take: DirectiveParser
     words_min: int = 1
     words_max: int = 1
     once: bool = True
-    """Given again, the last one counts, and the file is warned about."""
+    """Whether repeating the directive causes a warning. The last value is then used."""
     has_commas: bool = False
-    """Whether commas may stand between the values, as the classic program takes them."""
+    """Whether commas may separate the values, as in classic Heartbeat."""
 
 
-def _duration(at_least: int) -> Take:
-    def take(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _duration(at_least: int) -> DirectiveParser:
+    def parse_line(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
         name = words[0].lower().replace("-", "_")
         draft.durations[name] = values.duration(words[1], at_least)
         return []
 
-    return take
+    return parse_line
 
 
-def _number(low: int, high: int) -> Take:
-    def take(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _number(low: int, high: int) -> DirectiveParser:
+    def parse_line(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
         draft.numbers[words[0].lower()] = values.whole_number(words[1], low, high)
         return []
 
-    return take
+    return parse_line
 
 
-def _path(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _path(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.words[words[0].lower()] = values.absolute_path(words[1])
     return []
 
 
-def _facility(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _facility(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.words["logfacility"] = values.facility(words[1])
     return []
 
 
-def _node(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _node(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.nodes += [(values.node_name(word), line) for word in words[1:]]
     return []
 
 
-def _port(draft: HaCfSoFar) -> int:
+def _port(draft: HaCfDraft) -> int:
     return draft.numbers.get("udpport", UDP_PORT_DEFAULT)
 
 
-def _bcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _bcast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.links += [(Bcast(values.device(word), _port(draft)), line) for word in words[1:]]
     return []
 
 
-def _udp(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
-    """Earlier versions ignored the line: what is wrong in it keeps no node from starting."""
+def _udp(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
+    """Parse a `udp` line. Invalid values cause only a warning, because earlier versions ignored the directive."""
     try:
         links = [Bcast(values.device(word), _port(draft)) for word in words[1:]]
     except BadValue as error:
-        return [f"udp: the line is ignored because of '{error.value}'; expected {error.expected}"]
+        return [f"udp: the line is ignored because of the invalid value '{error.value}'; expected {error.expected}"]
     draft.links += [(link, line) for link in links]
     draft.dispensable.update(links)
-    return ["udp is the former name of bcast, and is taken for that"]
+    return ["udp is an obsolete name and is treated as bcast"]
 
 
 def _mcast_of(words: list[str]) -> Mcast:
     _, device, group, port, ttl, loop = words
     if loop not in ("0", "1"):
-        raise BadValue(loop, "0 or 1 (whether this machine hears its own packets)")
+        raise BadValue(loop, "0 or 1 (whether this machine receives its own packets)")
     return Mcast(
         values.device(device),
         values.multicast_group(group),
@@ -125,34 +125,34 @@ def _mcast_of(words: list[str]) -> Mcast:
     )
 
 
-def _mcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _mcast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.links.append((_mcast_of(words), line))
     return []
 
 
-def _ucast_of(draft: HaCfSoFar, words: list[str]) -> Ucast:
+def _ucast_of(draft: HaCfDraft, words: list[str]) -> Ucast:
     device = values.device(words[1])
     return Ucast(device, values.host_on(words[2], device), _port(draft))
 
 
-def _ucast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _ucast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     draft.links.append((_ucast_of(draft, words), line))
     return []
 
 
-def _of_ipv6(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
-    """`ucast6` and `mcast6`. What is wrong in them is a warning: files have them from when they had no effect."""
+def _ipv6_link(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
+    """Parse a `ucast6` or `mcast6` line. Invalid values cause only a warning, because earlier versions ignored them."""
     name = words[0].lower()
     try:
         link = _ucast6_of(draft, words) if name == "ucast6" else _mcast6_of(words)
     except BadValue as error:
-        return [f"{name}: the line is ignored because of '{error.value}'; expected {error.expected}"]
+        return [f"{name}: the line is ignored because of the invalid value '{error.value}'; expected {error.expected}"]
     draft.links.append((link, line))
     draft.dispensable.add(link)
     return []
 
 
-def _ucast6_of(draft: HaCfSoFar, words: list[str]) -> Ucast:
+def _ucast6_of(draft: HaCfDraft, words: list[str]) -> Ucast:
     if len(words) != 3:
         raise BadValue(" ".join(words[1:]), DIRECTIVES["ucast6"].form)
     link = _ucast_of(draft, words)
@@ -168,14 +168,14 @@ def _mcast6_of(words: list[str]) -> Mcast:
         raise BadValue(" ".join(words[1:]), DIRECTIVES["mcast6"].form)
     link = _mcast_of(words)
     if not is_ipv6(link.group):
-        raise BadValue(link.group, "a multicast address of IPv6 such as ff12::694")
+        raise BadValue(link.group, "an IPv6 multicast address such as ff12::694")
     return link
 
 
-def _auto_failback(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _auto_failback(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     if words[1].lower() == "legacy":
         draft.auto_failback = "legacy"
-        return ["auto_failback legacy acts as on: all nodes of this cluster know the directive"]
+        return ["'auto_failback legacy' is treated as 'auto_failback on'"]
     try:
         draft.auto_failback = "on" if values.boolean(words[1]) else "off"
     except BadValue as error:
@@ -183,64 +183,68 @@ def _auto_failback(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _ping(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _ping(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.ping += [values.host_anywhere(word) for word in words[1:]]
     return []
 
 
-def _ping_group(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
-    """What is wrong in it is a warning: files have it that were written when it had no effect."""
+def _ping_group(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
+    """Parse a `ping_group` line. Invalid values cause only a warning, because earlier versions ignored it."""
     warnings: list[str] = []
     for word in words[2:]:
         try:
             draft.ping.append(values.host_anywhere(word))
         except BadValue as error:
-            warnings.append(f"ping_group: {error.value} is not asked; expected {error.expected}")
-    return warnings or ([] if words[2:] else ["ping_group: names no address; expected ping_group NAME ADDRESS..."])
+            warnings.append(f"ping_group: ignoring {error.value}; expected {error.expected}")
+    return warnings or ([] if words[2:] else ["ping_group: no address given; expected ping_group NAME ADDRESS..."])
 
 
-def _arbiter(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _arbiter(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     name = values.node_name(words[1])
-    draft.arbiter = ArbiterPlace(name, values.host_anywhere(words[-1]), _port(draft))
+    draft.arbiter = ArbiterAddress(name, values.host_anywhere(words[-1]), _port(draft))
     return []
 
 
-def _wait_for_all(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _wait_for_all(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.waits_as_two = words[1].lower() == "two"
     try:
         draft.wait_for_all = draft.waits_as_two or values.boolean(words[1])
     except BadValue as error:
-        raise BadValue(error.value, "on, off, or two: on while there are no more than two nodes") from None
+        raise BadValue(
+            error.value, "'on', 'off' or 'two' ('two' means 'on' if the cluster has at most two nodes)"
+        ) from None
     return []
 
 
-def _stonith(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _stonith(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     values.absolute_path(words[2])
     draft.stonith.append(StonithLine(line, ("stonith", *words[1:])))
     return []
 
 
-def _stonith_host(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+def _stonith_host(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
     if words[1] != "*":
         try:
             values.node_name(words[1])
         except BadValue as error:
-            raise BadValue(error.value, "the node that reaches the device, or * for all") from None
+            raise BadValue(
+                error.value, "the name of the node that can access the fence device, or * for all nodes"
+            ) from None
     draft.stonith.append(StonithLine(line, ("stonith_host", *words[1:])))
     return []
 
 
-def _realtime(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _realtime(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.realtime = values.boolean(words[1])
     return []
 
 
-def _remote_commands(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _remote_commands(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     draft.remote_commands = values.boolean(words[1])
     return []
 
 
-def _engine(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+def _engine(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
     for engine in ENGINES:
         if words[1].lower() == engine:
             draft.engine = engine
@@ -264,8 +268,8 @@ DIRECTIVES: dict[str, Directive] = {
     "bcast": Directive("bcast DEVICE...", _bcast, words_max=MANY, once=False, has_commas=True),
     "mcast": Directive("mcast DEVICE GROUP PORT TTL LOOP", _mcast, 5, 5, once=False),
     "ucast": Directive("ucast DEVICE ADDRESS", _ucast, 2, 2, once=False),
-    "mcast6": Directive("mcast6 DEVICE GROUP PORT HOPS LOOP", _of_ipv6, 0, 1000, once=False),
-    "ucast6": Directive("ucast6 DEVICE ADDRESS", _of_ipv6, 0, 1000, once=False),
+    "mcast6": Directive("mcast6 DEVICE GROUP PORT HOPS LOOP", _ipv6_link, 0, 1000, once=False),
+    "ucast6": Directive("ucast6 DEVICE ADDRESS", _ipv6_link, 0, 1000, once=False),
     "auto_failback": Directive("auto_failback on|off|legacy", _auto_failback),
     "node": Directive("node NAME...", _node, words_max=MANY, once=False, has_commas=True),
     "ping": Directive("ping ADDRESS...", _ping, words_max=MANY, once=False, has_commas=True),
@@ -283,68 +287,75 @@ DIRECTIVES: dict[str, Directive] = {
     "remote_commands": Directive("remote-commands on|off", _remote_commands),
     "engine": Directive("engine heartbeat|corosync", _engine),
 }
-"""What is understood. `arbiter`, `wait_for_all` and the last five are ours."""
+"""The supported directives. `arbiter`, `wait_for_all` and the last five do not exist in classic Heartbeat."""
 
-OF_THE_RING: dict[str, str] = {
-    "node": "the nodes are those of nodelist in corosync.conf",
+IGNORED_WITH_COROSYNC: dict[str, str] = {
+    "node": "the nodelist section of corosync.conf defines the nodes",
     **dict.fromkeys(
-        ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"), "the links are ring0_addr... in corosync.conf"
+        ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"),
+        "the ringX_addr entries in corosync.conf define the links",
     ),
-    **dict.fromkeys(("keepalive", "warntime", "deadtime"), "the times are token and consensus in corosync.conf"),
+    **dict.fromkeys(
+        ("keepalive", "warntime", "deadtime"),
+        "the timeouts are set by totem.token and totem.consensus in corosync.conf",
+    ),
 }
-"""What has no effect with `engine corosync`, with the reason. The lines may stay for the way back."""
+"""Directives that are ignored with `engine corosync`, with the reason. They may remain, to allow switching back."""
 
-OF_VOTEQUORUM: dict[str, str] = {
+REJECTED_WITH_COROSYNC: dict[str, str] = {
     "arbiter": "a quorum device in corosync.conf (corosync-qdevice(8))",
     "ping": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
     "ping_group": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
-    "wait_for_all": "wait_for_all in the section quorum of corosync.conf (votequorum(5))",
+    "wait_for_all": "wait_for_all in the quorum section of corosync.conf (votequorum(5))",
 }
-"""What is refused with `engine corosync`, with what takes its place: it would be a protection that is none."""
+"""Directives that are rejected with `engine corosync`, with their replacements.
+
+Ignoring them would suggest a protection that does not exist.
+"""
 
 ACCEPTED: dict[str, str] = {
     "crm": "the controller is always started",
     "pacemaker": "the controller is always started",
-    "crm_daemon_dir": "the daemons come with this installation",
-    "crmd_spawns_pengine": "the controller starts the policy engine itself",
+    "crm_daemon_dir": "Pacekeeper always uses its own daemons",
+    "crmd_spawns_pengine": "the controller always starts the scheduler",
 }
-"""Directives whose wish is fulfilled anyway."""
+"""Classic directives that request behaviour which is always enabled."""
 
-_OTHER_WIRE = "the wire protocol is not that of the classic program"
-_OTHER_LOG = "messages go to logfile, debugfile and logfacility"
-_NO_CLIENTS = "the classic client API does not exist here; access is by user and by group haclient"
+_OTHER_WIRE = "Pacekeeper does not use classic Heartbeat's wire protocol"
+_OTHER_LOG = "configure logging with logfile, debugfile and logfacility"
+_NO_CLIENTS = "the classic client API is not available; access is controlled by user and by the haclient group"
 
 UNSUPPORTED: dict[str, str] = {
-    "serial": "links are bcast, mcast and ucast; serial lines do not exist here",
-    "baud": "serial lines do not exist here",
+    "serial": "serial links are not available; use bcast, mcast or ucast",
+    "baud": "serial links are not available",
     "hopfudge": "packets are not forwarded from node to node",
     "compression": "messages are not compressed",
     "compression_threshold": "messages are not compressed",
     "traditional_compression": "messages are not compressed",
     "msgfmt": _OTHER_WIRE,
     "max_rexmit_delay": _OTHER_WIRE,
-    "uuidfrom": "a node is known by its name",
-    "autojoin": "nodes are listed with node",
-    "cluster": "clusters are told apart by authkeys, group and port",
-    "respawn": "processes are resources of the cluster; ipfail is replaced by ping resources",
+    "uuidfrom": "nodes are identified by name",
+    "autojoin": "list every node in a node directive",
+    "cluster": "clusters are distinguished by authkeys, multicast group and port",
+    "respawn": "configure the process as a cluster resource, and replace ipfail with a ping resource",
     "hbaping": "fibre channel reachability is not measured",
-    "deadping": "an address of ping is silent after deadtime",
-    "quorum_server": "the directive arbiter names a third machine that decides between two nodes",
+    "deadping": "a ping address is considered unreachable after deadtime",
+    "quorum_server": "use the arbiter directive to add a tiebreaker to a two-node cluster",
     "apiauth": _NO_CLIENTS,
     "use_apphbd": _NO_CLIENTS,
-    "hbgenmethod": "generations are kept on disk",
+    "hbgenmethod": "a node's generation number (restart counter) is always stored on disk",
     "use_logd": _OTHER_LOG,
     "conn_logd_time": _OTHER_LOG,
     "syslogmsgfmt": _OTHER_LOG,
-    "log_badpack": "bad packets are always counted, and told at a bounded rate",
-    "coredumps": "the system's setting counts",
-    "coreroot": "the system's setting counts",
+    "log_badpack": "bad packets are always counted and logged, with a rate limit",
+    "coredumps": "the system's core dump settings apply",
+    "coreroot": "the system's core dump settings apply",
     "nice_failback": "it was replaced by auto_failback",
-    "env": "children get a fixed environment",
+    "env": "child processes get a fixed environment",
     "memreserve": "memory is locked where the system allows it",
-    "record_config_changes": "changes are in the log",
-    "record_pengine_inputs": "policy engine inputs are always kept",
-    "enable_config_writes": "whether configuration may be written follows from quorum",
-    "release2": "it is a leftover of version 2",
+    "record_config_changes": "configuration changes are always logged",
+    "record_pengine_inputs": "scheduler inputs are always saved",
+    "enable_config_writes": "quorum determines whether the configuration can be changed",
+    "release2": "it is an obsolete directive of Heartbeat 2",
 }
-"""Directives of the classic program that do nothing here, with the reason: a warning, not a spelling mistake."""
+"""Classic Heartbeat directives that are ignored with a warning, with the reason."""

@@ -1,35 +1,35 @@
-"""Nodes, their addresses and times in ha.cf, with everything else in the file as somebody wrote it."""
+"""Edit the nodes, addresses and timeouts in ha.cf, preserving the rest of the file."""
 
 import re
 from collections.abc import Collection, Iterable, Mapping
 
-from heartbeat.addresses import common_bits, is_ipv6, parsed, plain
+from heartbeat.ip_addresses import canonical_address, common_bits, is_ipv6, parsed
 
-_REMARK = re.compile(r"#|-{5,}")
-"""Where the values of a line end; see `heartbeat.config.ha_cf`."""
+_COMMENT = re.compile(r"#|-{5,}")
+"""Matches the start of a comment; see `heartbeat.config.ha_cf`."""
 _UCAST = ("ucast", "ucast6")
 _NEAR_BITS = 8
-"""Addresses of one network have at least so many in common."""
+"""The shortest common prefix for which two addresses are considered to be on the same network."""
 
 
 class CannotChange(ValueError):
-    """The file has no place for the change; the message says what was expected there."""
+    """The edit cannot be applied to this file. The message gives the reason."""
 
 
 def without_node(text: str, node: str, addresses: Collection[str] = (), own: Iterable[tuple[str, str]] = ()) -> str:
-    """The file without a node: its name in `node` lines, the `stonith_host` lines of devices that only it reaches, and
-    the `ucast` lines with its name or one of its addresses.
+    """Return the text of ha.cf with a node removed from the `node`, `stonith_host` and `ucast` lines.
 
-    The last line of a link stays, since the next node is put behind it: with this machine's address, where `own` has
-    that of the device (pairs).
+    The last `ucast` line of a link is never deleted, because it marks where the lines for future nodes go. Instead, its
+    address is replaced by the local node's address on that link, if known. `own` lists the local (device, address)
+    pairs.
     """
     lines = [_without(line, node) for line in _lines(text)]
-    leaving = [node, *map(plain, addresses)]
+    leaving = [node, *map(canonical_address, addresses)]
     here = {(device, is_ipv6(address)): address for device, address in own}
     links: dict[tuple[str, str, bool], list[int]] = {}
     for index, device, port in _ucast_lines(lines):
         is_name = parsed(_words(lines[index])[2]) is None
-        ipv6 = _says_ipv6(lines[index]) or (is_name and (device, True) in here and (device, False) not in here)
+        ipv6 = _is_ipv6_line(lines[index]) or (is_name and (device, True) in here and (device, False) not in here)
         links.setdefault((device, port, ipv6), []).append(index)
     for (device, _, ipv6), places in links.items():
         gone = [index for index in places if _is_named(_address(lines[index]), leaving)]
@@ -43,7 +43,7 @@ def without_node(text: str, node: str, addresses: Collection[str] = (), own: Ite
 
 
 def _ucast_lines(lines: list[str]) -> list[tuple[int, str, str]]:
-    """The place of each, its device and its port."""
+    """Return the index, device and port of each `ucast` line."""
     found, port = [], ""
     for index, (directive, *values) in enumerate(map(_words, lines)):
         if directive == "udpport":
@@ -54,28 +54,25 @@ def _ucast_lines(lines: list[str]) -> list[tuple[int, str, str]]:
 
 
 def _address(line: str) -> str:
-    """Of a `ucast` line, however it is written."""
-    return plain(_words(line)[2])
+    """Return the address of a `ucast` line in canonical form."""
+    return canonical_address(_words(line)[2])
 
 
-def _says_ipv6(line: str) -> bool:
+def _is_ipv6_line(line: str) -> bool:
     return _words(line)[0] == "ucast6" or is_ipv6(_address(line))
 
 
 def _with_address(line: str, address: str) -> str:
-    """A `ucast` line with another address, and all else as it was."""
+    """Return a `ucast` line with its address replaced."""
     return re.sub(r"^(\s*\S+\s+\S+\s+)" + re.escape(_words(line)[2]), lambda found: found[1] + address, line)
 
 
 def with_node(text: str, node: str, addresses: Iterable[tuple[str, str]]) -> str:
-    """The file with a node, and with its address on each device (pairs) whose links are `ucast`.
-
-    Raises CannotChange.
-    """
+    """Return the text with a node added, and a `ucast` line for each (device, address) pair. Raises CannotChange."""
     lines = _lines(text)
     named = [index for index, line in enumerate(lines) if _words(line)[0] == "node"]
     if not named:
-        raise CannotChange("there is no node line to put another one behind")
+        raise CannotChange("cannot add the node because the file has no node line")
     if not any(_is_named(node, _words(lines[index])[1:]) for index in named):
         _insert(lines, named[-1], f"node {node}")
     for device, address in addresses:
@@ -84,21 +81,21 @@ def with_node(text: str, node: str, addresses: Iterable[tuple[str, str]]) -> str
 
 
 def with_moved_address(text: str, old: str, new: str) -> str:
-    """The file with another address in the place of one in its `ucast` lines. Raises CannotChange."""
+    """Return the text with an address replaced in all `ucast` lines. Raises CannotChange."""
     lines = _lines(text)
     found = {index: _address(lines[index]) for index, _, _ in _ucast_lines(lines)}
-    if plain(old) not in found.values() and plain(new) not in found.values():
+    if canonical_address(old) not in found.values() and canonical_address(new) not in found.values():
         raise CannotChange(f"no ucast line has the address {old}")
     if parsed(old) is not None and parsed(new) is not None and is_ipv6(old) != is_ipv6(new):
-        raise CannotChange(f"{old} and {new} are not on one link; expected two IPv4 or two IPv6 addresses")
+        raise CannotChange(f"{old} and {new} have different address families; expected two IPv4 or two IPv6 addresses")
     for index, address in found.items():
-        if address == plain(old):
-            lines[index] = _with_address(lines[index], plain(new))
+        if address == canonical_address(old):
+            lines[index] = _with_address(lines[index], canonical_address(new))
     return "".join(lines)
 
 
 def with_times(text: str, times: Mapping[str, int]) -> str:
-    """The file with these directives, in milliseconds. A new one goes behind the last of them that is there."""
+    """Return the text with the given timeouts, in milliseconds. New directives are inserted after existing ones."""
     lines = _lines(text)
     for directive, value in times.items():
         word = f"{value}ms" if value % 1000 else str(value // 1000)
@@ -112,12 +109,16 @@ def with_times(text: str, times: Mapping[str, int]) -> str:
 
 
 def without_directives(text: str, names: Collection[str]) -> str:
-    """The file without their lines."""
+    """Return the text with all lines of the given directives removed."""
     return "".join(line for line in _lines(text) if _words(line)[0] not in names)
 
 
 def _device_here(lines: list[str], address: str) -> str:
-    """The device whose peers are nearest to an address, as each machine has names of its own; empty where none is."""
+    """Return the local interface through which to reach a new node's `address`, or "" if none is found.
+
+    Choose the interface whose existing `ucast` addresses share the longest prefix with `address`. The new node's own
+    interface name cannot be used, because names can differ between nodes.
+    """
     near: dict[str, int] = {}
     for index, device, _ in _ucast_lines(lines):
         near[device] = max(near.get(device, 0), common_bits(_address(lines[index]), address))
@@ -126,19 +127,22 @@ def _device_here(lines: list[str], address: str) -> str:
 
 
 def _add_address(lines: list[str], device: str, address: str) -> None:
-    """Behind the last of the device's links of its family; of those with another port behind the last of each port."""
+    """Add `ucast` lines for `address` to the lines of ha.cf, one for each UDP port in use on `device`.
+
+    Each goes after the last existing line with the same device and address family.
+    """
     found = _ucast_lines(lines)
     ports = {index: port for index, its, port in found if its == device}
     if not ports:
         known = ", ".join(dict.fromkeys(its for _, its, _ in found)) or "none"
-        raise CannotChange(f"{device} has no ucast line; expected a device that has one: {known}")
-    places = [index for index in ports if _says_ipv6(lines[index]) == is_ipv6(address)]
+        raise CannotChange(f"the interface {device} has no ucast line in ha.cf; interfaces with a ucast line: {known}")
+    places = [index for index in ports if _is_ipv6_line(lines[index]) == is_ipv6(address)]
     if not places and is_ipv6(address):
         places = [index for index in ports if parsed(_address(lines[index])) is None]
     if not places:
-        raise CannotChange(f"{device} has no ucast line of the family of {address}; expected one, as on the others")
+        raise CannotChange(f"cannot add {address}: {device} has no ucast line with the same address family")
     last = {ports[index]: index for index in places}
-    has = {ports[index] for index in places if _address(lines[index]) == plain(address)}
+    has = {ports[index] for index in places if _address(lines[index]) == canonical_address(address)}
     for place in sorted((index for port, index in last.items() if port not in has), reverse=True):
         _insert(lines, place, f"{_words(lines[place])[0]} {device} {address}")
 
@@ -155,8 +159,8 @@ def _lines(text: str) -> list[str]:
 
 
 def _words(line: str) -> list[str]:
-    """The directive as it is known, and its values."""
-    directive, *values = _REMARK.split(line, maxsplit=1)[0].split() or [""]
+    """Return the normalised directive name of a line, followed by its values."""
+    directive, *values = _COMMENT.split(line, maxsplit=1)[0].split() or [""]
     directive = directive.lower().replace("-", "_")
     if directive == "node":
         values = [name for value in values for name in value.split(",") if name]
@@ -164,12 +168,12 @@ def _words(line: str) -> list[str]:
 
 
 def _is_named(node: str, names: Iterable[str]) -> bool:
-    """Whether a node is among these names: upper and lower case are the same, since no two nodes differ by them."""
+    """Return whether `node` is in `names`, ignoring case."""
     return node.lower() in [name.lower() for name in names]
 
 
 def _without(line: str, node: str) -> str:
-    values = _REMARK.split(line, maxsplit=1)[0]
+    values = _COMMENT.split(line, maxsplit=1)[0]
     match _words(line):
         case ["node", *names] if _is_named(node, names):
             left = [name for name in names if not _is_named(node, [name])]

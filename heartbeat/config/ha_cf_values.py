@@ -1,11 +1,11 @@
-"""The values that stand in ha.cf: durations, numbers, names, devices and addresses."""
+"""Parsers for the values in ha.cf: durations, numbers, names, devices and addresses."""
 
 import re
 from ipaddress import IPv6Address
 
-from heartbeat.addresses import is_link_local, on_device, parsed, without_zone, zone_of
-from ipc.system_log import FACILITIES
-from ipc.units import Milliseconds
+from heartbeat.ip_addresses import is_link_local, on_device, parsed, without_zone, zone_of
+from ipc.log.syslog import FACILITIES
+from ipc.time_units import Milliseconds
 
 DURATION_FORM = "seconds such as 2 or 0.5, or with a unit: 1500ms, 2s, 1m"
 
@@ -29,7 +29,7 @@ _FALSE = frozenset({"false", "off", "no", "n", "0"})
 
 
 class BadValue(ValueError):
-    """A word of ha.cf is not what its place needs; `expected` says what would be."""
+    """A value in ha.cf is invalid. `expected` describes the valid values."""
 
     def __init__(self, value: str, expected: str) -> None:
         super().__init__(f"{value!r}; expected {expected}")
@@ -38,9 +38,9 @@ class BadValue(ValueError):
 
 
 def duration(word: str, at_least: int = 1) -> Milliseconds:
-    """Whole milliseconds of `2`, `0.5`, `1500ms`, `2s`; the unit is seconds where none stands.
+    """Parse a duration such as `2`, `0.5` or `1500ms` into milliseconds. The default unit is seconds.
 
-    Raises BadValue, also below `at_least` milliseconds or above a day.
+    Raises BadValue if it is malformed, shorter than `at_least` milliseconds or longer than a day.
     """
     match = _DURATION.fullmatch(word.lower())
     if match is None or match[2] not in _MICROSECONDS:
@@ -54,14 +54,14 @@ def duration(word: str, at_least: int = 1) -> Milliseconds:
 
 
 def whole_number(word: str, low: int, high: int) -> int:
-    """A decimal number within these ends. Raises BadValue."""
+    """Parse a decimal integer from `low` to `high` inclusive. Raises BadValue."""
     if not (word.isascii() and word.isdigit() and len(word) <= 9 and low <= int(word) <= high):
         raise BadValue(word, f"a whole number from {low} to {high}")
     return int(word)
 
 
 def boolean(word: str) -> bool:
-    """The classic words for true and false, in any case. Raises BadValue."""
+    """Parse a boolean such as `on` or `no`, ignoring case. Raises BadValue."""
     if word.lower() in _TRUE:
         return True
     if word.lower() in _FALSE:
@@ -70,23 +70,23 @@ def boolean(word: str) -> bool:
 
 
 def node_name(word: str) -> str:
-    """A node's name as `uname -n` may print it. Raises BadValue."""
+    """Validate and return a node name. Raises BadValue."""
     if _NAME.fullmatch(word) is None:
         raise BadValue(word, "a node name as `uname -n` prints it (letters, digits, dots, dashes)")
     return word
 
 
 def device(word: str) -> str:
-    """A network interface's name; whether it exists is seen at start. Raises BadValue."""
+    """Validate the syntax of a network interface name. Its existence is checked at startup. Raises BadValue."""
     if not 1 <= len(word) <= 15 or "/" in word or word in (".", "..") or not word.isascii() or not word.isprintable():
         raise BadValue(word, "the name of a network interface such as eth0")
     return word
 
 
 def host(word: str) -> str:
-    """The address of one host, a link-local one perhaps with its zone; or a name that is resolved at start.
+    """Parse a unicast address or host name.
 
-    Raises BadValue.
+    An IPv6 link-local address may have an interface suffix, such as `%eth0`. Raises BadValue.
     """
     address = parsed(word)
     if address is None:
@@ -95,22 +95,25 @@ def host(word: str) -> str:
             raise BadValue(word, "an IPv4 address such as 10.0.0.2, an IPv6 address such as fd00::2, or a host name")
         return word
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
-        raise BadValue(word, f"an IPv4 address as such: {address.ipv4_mapped}")
-    # The prefix for addresses that are translated to IPv4 (RFC 6052) lies in what is reserved.
+        raise BadValue(word, f"the plain IPv4 address {address.ipv4_mapped}")
+    # Reserved IPv6 addresses are allowed, because they include the NAT64 prefix (RFC 6052).
     if address.is_multicast or address.is_unspecified or (address.version == 4 and address.is_reserved):
-        raise BadValue(word, f"the IPv{address.version} address of one host")
+        raise BadValue(word, f"an IPv{address.version} unicast address")
     if "%" not in word:
         return str(address)
     if not is_link_local(word):
-        raise BadValue(word, f"{address}: only a link-local address (fe80::…) has an interface behind it")
+        raise BadValue(word, f"{address}: only a link-local address (fe80::…) can have an interface suffix")
     try:
         return on_device(str(address), device(zone_of(word)))
     except BadValue as error:
-        raise BadValue(word, f"behind % {error.expected}") from None
+        raise BadValue(word, f"'%' followed by {error.expected}") from None
 
 
 def host_anywhere(word: str) -> str:
-    """As `host`, where nothing else says on which interface it is. Raises BadValue."""
+    """Parse an address or host name for which no interface is given separately.
+
+    An IPv6 link-local address must therefore have an interface suffix, such as `%eth0`. Raises BadValue.
+    """
     found = host(word)
     if is_link_local(found) and not zone_of(found):
         raise BadValue(word, f"a link-local address with its interface, such as {found}%eth0")
@@ -118,25 +121,36 @@ def host_anywhere(word: str) -> str:
 
 
 def host_on(word: str, interface: str) -> str:
-    """As `host`, on this interface and so without a zone. Raises BadValue."""
+    """Parse the address or host name of a peer that is reached through `interface`.
+
+    Return it without any interface suffix, such as `%eth0`. Raises BadValue.
+    """
     found = host(word)
     if zone_of(found) not in ("", interface):
-        raise BadValue(word, f"an address on {interface}, the interface of this line: {without_zone(found)}")
+        raise BadValue(
+            word,
+            f"the address {without_zone(found)} without a suffix, because this line already specifies the "
+            f"interface {interface}",
+        )
     return without_zone(found)
 
 
 def multicast_group(word: str) -> str:
-    """A multicast address that leaves the machine. Raises BadValue."""
+    """Parse a multicast address whose scope extends beyond the local machine. Raises BadValue."""
     address = None if "%" in word else parsed(word)
     if address is None or not address.is_multicast:
-        raise BadValue(word, "a multicast address from 224.0.0.0 to 239.255.255.255, or of IPv6 such as ff12::694")
+        raise BadValue(
+            word, "a multicast address from 224.0.0.0 to 239.255.255.255, or an IPv6 group such as ff12::694"
+        )
     if isinstance(address, IPv6Address) and address.packed[1] & 0x0F < 2:
-        raise BadValue(word, "a group whose scope, the fourth digit, is the link (2) or wider, such as ff12::694")
+        raise BadValue(
+            word, "a multicast group with link-local or wider scope (fourth digit at least 2), such as ff12::694"
+        )
     return str(address)
 
 
 def absolute_path(word: str) -> str:
-    """A path from the root. Raises BadValue."""
+    """Validate and return an absolute file path. Raises BadValue."""
     if not word.startswith("/") or "\0" in word:
         raise BadValue(word, "an absolute path such as /var/log/ha-log")
     if word.endswith("/"):
@@ -145,7 +159,7 @@ def absolute_path(word: str) -> str:
 
 
 def facility(word: str) -> str | None:
-    """A syslog facility; None for `none`. Raises BadValue."""
+    """Parse a syslog facility, returning None for `none`. Raises BadValue."""
     name = word.lower()
     if name == "none":
         return None

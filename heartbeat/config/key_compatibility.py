@@ -23,14 +23,16 @@ def lost_peers(old: Keys, new: Keys, peers: Mapping[str, Keys]) -> list[str]:
 
 
 def disconnection(node: str, lost: list[str]) -> str:
-    """Describe the result of `lost_peers`."""
+    """Return the message that a node's new authkeys would disconnect it from the peers in `lost`."""
     return f"the keys in authkeys on {node} would disconnect it from {', '.join(lost)}, and a node could be fenced"
 
 
 def key_conflicts(trials: Mapping[str, FilesTaken]) -> dict[str, str]:
-    """Return, by member, why it must not load its authkeys while the others still use their present keys.
+    """Check whether the members can reload authkeys without losing contact, and return an error for each member that
+    cannot.
 
-    Members never switch at the same instant, so identical new files are not enough.
+    Members never reload at exactly the same time. Each member's new keys must therefore work with the keys that the
+    others still use, even if all the new files are identical.
     """
     running = {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
     conflicts = {}

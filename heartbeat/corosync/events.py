@@ -1,8 +1,8 @@
-"""What the shell tells `heartbeat.corosync.node.CorosyncNode`, and what it is asked to do.
+"""The events and effects of `heartbeat.corosync.node.CorosyncNode`.
 
-What both engines have in common is in `heartbeat.events`, with the rules for `Booted` and `Paused`; here a pause counts
-when it is longer than the token's time. The group's events (`GroupChanged`, `RingChanged`, `GroupDelivered`) are given
-in the order in which its one handle had them. `QuorumSaid` comes by another handle, before or after them.
+`heartbeat.events` defines those common to both cluster stacks, and the rules for `Booted` and `Paused`. On Corosync, a
+pause is reported if it exceeds the token timeout. `GroupChanged`, `RingChanged` and `GroupDelivered` come from one
+handle and keep their order. `QuorumSaid` comes from another handle and is not ordered relative to them.
 """
 
 from typing import Literal
@@ -23,7 +23,10 @@ class RingNode(msgspec.Struct, frozen=True):
 
 
 class RingSettings(msgspec.Struct, frozen=True):
-    """What the running Corosync goes by. As an event: it has read its file again."""
+    """The settings of the running Corosync.
+
+    An instance also serves as the event that announces new settings after Corosync has reloaded its configuration.
+    """
 
     node: int
     """This node's id."""
@@ -31,67 +34,82 @@ class RingSettings(msgspec.Struct, frozen=True):
     token_ms: int
     consensus_ms: int
     device_ms: int = 0
-    """`quorum.device.sync_timeout` where there is a device: so long a new ring may wait for it, and deliver nothing."""
+    """`quorum.device.sync_timeout`, or 0 without a quorum device. A new ring may deliver nothing for this long."""
     device_arbitrates: bool = False
     """See `Timeouts.device_arbitrates`."""
 
     @property
     def timeouts(self) -> Timeouts:
-        """The timeouts that follow from these settings."""
+        """The cluster timeouts derived from these Corosync settings."""
         return Timeouts(self.token_ms, self.consensus_ms, self.device_ms)
 
 
 class Departure(msgspec.Struct, frozen=True):
-    """An entry of the group's list of those that left."""
+    """A process that left the Corosync process group, and the reason."""
 
     process: Process
     reason: Literal["leave", "nodedown", "procdown"]
 
 
 class GroupChanged(msgspec.Struct, frozen=True, tag=True):
-    """The group has other members. After JoinGroup the first one names this process."""
+    """Event: the membership of the Corosync process group changed.
+
+    After this process joins the group, the first such event lists it as a member.
+    """
 
     members: tuple[Process, ...]
     left: tuple[Departure, ...] = ()
 
 
 class RingChanged(msgspec.Struct, frozen=True, tag=True):
-    """Corosync has another membership; also said once after each JoinGroup."""
+    """Corosync's ring membership changed. This is also reported once after each `JoinGroup`."""
 
     ring: RingId
     nodes: tuple[int, ...]
 
 
 class GroupDelivered(msgspec.Struct, frozen=True, tag=True):
-    """A message in the group's order. This node's own come back like the others."""
+    """Event: a message arrived from the Corosync process group.
+
+    All nodes, including the sender, receive messages in the same order.
+    """
 
     sender: Process
     message: GroupMessage
 
 
 class QuorumSaid(msgspec.Struct, frozen=True, tag=True):
-    """Votequorum's word for a ring: at the start, for each new ring, and when it changes within one."""
+    """Event: Corosync reported whether a ring has quorum.
+
+    It does so at startup, for each new ring and on each change.
+    """
 
     ring: RingId
     quorate: bool
     two_node: bool = False
-    """`two_node` is in force: both halves of a split have quorum."""
+    """Whether `two_node` is active, so that both sides of a network partition have quorum."""
 
 
 class LastWordHeard(msgspec.Struct, frozen=True, tag=True):
-    """Somebody speaks for a life whose process has died (`heartbeat.last_words`)."""
+    """Event: a helper process on a node announced that the node's heartbeat daemon has crashed.
+
+    See `heartbeat.last_words`.
+    """
 
     word: LastWord
 
 
 class CorosyncPaused(msgspec.Struct, frozen=True, tag=True):
-    """Corosync has not answered for longer than the token. Said once, before anything that it gives afterwards."""
+    """Event: Corosync was unresponsive for longer than the token timeout.
+
+    It is delivered before any event that Corosync sends after the pause.
+    """
 
     duration_ms: int
 
 
 class CorosyncEnded(msgspec.Struct, frozen=True, tag=True):
-    """A handle has lost its Corosync."""
+    """The connection to Corosync was lost."""
 
     reason: str
 
@@ -110,15 +128,22 @@ CorosyncEvent = (
 
 
 class JoinGroup(msgspec.Struct, frozen=True, tag=True):
-    """Join with a new handle; try again for as long as Corosync says so, or still knows the one before."""
+    """Join the Corosync process group on a new connection.
+
+    Retry while Corosync is busy or still lists this process's previous connection as a member.
+    """
 
 
 class LeaveGroup(msgspec.Struct, frozen=True, tag=True):
-    """Leave and close the handle. Nothing more of it is given, and nothing that waits is sent."""
+    """Leave the Corosync process group and close the connection, discarding pending events and unsent messages."""
 
 
 class Multicast(msgspec.Struct, frozen=True, tag=True):
-    """Send to the group, agreed, behind all that was asked before. "Try again" is the shell's to heed."""
+    """A request to send a message to the Corosync process group.
+
+    All members receive it in the same order, after this node's earlier messages. The code that performs the request
+    retries if Corosync is busy.
+    """
 
     message: GroupMessage
 

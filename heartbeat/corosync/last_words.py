@@ -1,26 +1,29 @@
-"""The process of `heartbeat.last_words` on Corosync: it says the same sealed words in a group that all daemons hear."""
+"""The crash announcer (`heartbeat.last_words`) for Corosync, which sends through a separate process group."""
 
 import contextlib
 import sys
 
 from heartbeat import last_words
-from heartbeat.corosync.library import CorosyncError, Group
-from heartbeat.corosync.messages import LAST_WORDS_GROUP
+from heartbeat.corosync.library_bindings import CorosyncError, Group
+from heartbeat.corosync.messages import CRASH_ANNOUNCER_GROUP
 
 
-class GroupVoice:
-    """A word that Corosync does not take is lost, as a datagram may be. One that is started anew is spoken through."""
+class GroupSender:
+    """Tells the other nodes through Corosync that this node's heartbeat daemon has crashed.
+
+    Delivery is not guaranteed. The sender reconnects if Corosync restarts.
+    """
 
     def __init__(self) -> None:
         self._open = contextlib.ExitStack()
         self._group: Group | None = None
         self._has_joined = False
 
-    def say(self, word: bytes) -> None:
-        """To all that listen, once."""
+    def send(self, word: bytes) -> None:
+        """Send one notice of the heartbeat daemon's crash to the Corosync process group, without retrying."""
         try:
             if self._group is None:
-                self._group = self._open.enter_context(Group(LAST_WORDS_GROUP, lambda *_: None, lambda _: None))
+                self._group = self._open.enter_context(Group(CRASH_ANNOUNCER_GROUP, lambda *_: None, lambda _: None))
             self._has_joined = self._has_joined or self._group.join()
             if self._has_joined:
                 self._group.send(word)
@@ -32,4 +35,4 @@ class GroupVoice:
 
 
 if __name__ == "__main__":
-    last_words.main(sys.argv[1:], GroupVoice().say)
+    last_words.main(sys.argv[1:], GroupSender().send)

@@ -1,13 +1,11 @@
-"""The messaging layer of one node on Corosync as one object: views, quorum, delivery and supervisor behind one door.
+"""The top-level core of a node on Corosync, which combines views, quorum, message delivery and the supervisor.
 
-It hands events to the smaller cores, gives what one of them finds out to the others, and says in standings what all of
-them have to say. docs/design/corosync.md has the protocol.
+It routes events between these smaller cores and publishes their state in status messages. docs/design/corosync.md
+describes the protocol.
 """
 
 from msgspec.structs import replace
 
-from heartbeat.corosync.delivery import TIMER_PREFIX as DELIVERY_TIMERS
-from heartbeat.corosync.delivery import DeliveryEffect, GroupDelivery
 from heartbeat.corosync.events import (
     CorosyncEffect,
     CorosyncEnded,
@@ -23,6 +21,9 @@ from heartbeat.corosync.events import (
     RingChanged,
     RingSettings,
 )
+from heartbeat.corosync.membership import SILENT_TURNS, Agreed, GroupViews
+from heartbeat.corosync.message_delivery import TIMER_PREFIX as DELIVERY_TIMERS
+from heartbeat.corosync.message_delivery import DeliveryEffect, GroupDelivery
 from heartbeat.corosync.messages import (
     PAYLOAD_BYTES_MAX,
     Carried,
@@ -33,11 +34,9 @@ from heartbeat.corosync.messages import (
     Standing,
     Unheard,
 )
-from heartbeat.corosync.minority_lease import MinorityLease
 from heartbeat.corosync.quorum import RingQuorum
-from heartbeat.corosync.views import SILENT_TURNS, Agreed, GroupViews
+from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
-from heartbeat.layer import Life, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -56,8 +55,9 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
 )
+from heartbeat.messaging_layer import Lifecycle, MessagingLayer
 from heartbeat.packets import LastWord
-from heartbeat.quorum.self_reset import Promise
+from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, StreamBroken
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
@@ -71,12 +71,12 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
     ToController,
 )
-from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
-from heartbeat.views.view_change import Installed, note_installed
-from ipc.limits import MESSAGE_BYTES_MAX
-from ipc.note import Note
+from heartbeat.views.draining_peers import TIMER_PREFIX as DRAIN_TIMERS
+from heartbeat.views.membership_change import Installed, note_installed
+from ipc.log.record import Note
+from ipc.size_limits import MESSAGE_BYTES_MAX
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 TURN_TIMER = "group.turn"
 AWAITED_TIMER = "group.awaited"
@@ -84,7 +84,10 @@ GOODBYE_TIMER = "group.goodbye"
 
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
-    """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
+    """The state machine for membership and messaging on Corosync.
+
+    It performs no I/O itself. It returns I/O requests (effects), which the daemon or the simulator carries out.
+    """
 
     def __init__(
         self,
@@ -96,77 +99,83 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         message_max: int = MESSAGE_BYTES_MAX,
         payload_max: int = PAYLOAD_BYTES_MAX,
     ) -> None:
-        """`initdead_ms`: how long nodes are waited for at the start, and one whose Corosync has come alone.
+        """Create the membership state machine from Corosync's settings (`ring`) and the node's saved state.
 
-        `settings`: what the controller is told, but for what `ring` says.
-        `message_max`, `payload_max`: the longest message between controllers, and the longest that the group carries.
+        Where `ring` and `settings` both define a value, `ring` wins. `initdead_ms` is how long to wait for nodes that
+        are starting, including nodes that run Corosync but not yet Pacekeeper. `message_max` is the maximum size of a
+        controller message. `payload_max` is the maximum size of a single payload sent through Corosync.
         """
         self._timeouts = ring.timeouts
-        promise = Promise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
-        super().__init__(name, _told(settings, ring), saved, promise)
+        promise = ResetPromise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
+        super().__init__(name, _controller_settings(settings, ring), saved, promise)
         self._ring, self._listed = ring, _listed(ring)
         self._initdead_ms = initdead_ms
         self._message_max = message_max
         self._payload_max = payload_max
         self._quorum = RingQuorum()
         self._is_closed = False
-        """Nobody new is let into the view: only its members know what this node leaves running."""
+        """Whether new members are refused, because only current members know which resources this node leaves
+        running.
+        """
         self._start_ends_at: Milliseconds | None = None
-        """Initdead after the group was first joined."""
+        """The end of the startup wait, which is initdead after the node first joined the group."""
         self._unmet = {node.id for node in ring.nodes} - {ring.node}
-        """Who has not been in a view with this node since it started; nobody once there was quorum."""
-        self._forget_life()
+        """The nodes that have not shared a view with this node since it started. Cleared once there is quorum."""
+        self._reset_incarnation_state()
 
-    def _forget_life(self) -> None:
+    def _reset_incarnation_state(self) -> None:
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
         self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
         self._has_joined = False
         self._process: Process | None = None
-        """This process as the group names it, once its first standing has come back."""
+        """This process's identity in the group, known once its first status message has been delivered."""
         self._standing: Standing | None = None
-        """What was said last."""
+        """The last status message sent."""
         self._turn_ends_with = 0
-        """The sequence of the standing that is going round for the turn; 0: none is."""
+        """The sequence number of the status message whose delivery ends the current round, or 0."""
         self._answered_at = Milliseconds(0)
-        """When something of our own came back last, or the stay in the group began."""
+        """The time at which this node last received one of its own messages, or joined the group."""
         self._unanswered_turns = 0
-        """For how many turns an agreed view has waited for votequorum."""
+        """The number of rounds for which an agreed view has waited for votequorum."""
         self._came_at: dict[int, Milliseconds] = {}
-        """When the ring's nodes came into it, of those that have not been in a view with this life since."""
+        """The time at which each node entered the ring, for nodes that have not joined this node's view since."""
         self._has_new_ring = False
-        """One was formed since something of our own came back."""
+        """Whether a ring has formed since this node last received one of its own messages."""
         self._covers_ring = False
         """Every node of the view's ring is a member of the view."""
         self._lease = MinorityLease()
         self._returned = 0
-        """The sequence of the last standing of our own that came back."""
+        """The sequence number of this node's last delivered status message."""
         self._owes_answer = False
-        """A peer waits for this node's answer before it lengthens its watchdog timeout."""
+        """Whether a peer needs this node's acknowledgement before it can lengthen its watchdog timeout."""
 
-    # what the shell may look at
+    # state that the I/O shell reads
 
     @property
     def view(self) -> View | None:
-        """The installed view."""
+        """The cluster membership (view) that is currently in effect."""
         return self._views.view
 
     @property
     def quorum(self) -> Quorum:
-        """What the view is worth."""
+        """The quorum state of the current cluster membership."""
         return self._quorum.result
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The peers' lives that speak in the group."""
+        """The other nodes, by name and generation, that are sending status messages in the Corosync process group."""
         return tuple(sorted(standing.sender for standing in self._views.peers.values()))
 
     @property
     def silence_ms(self) -> int:
-        """Includes the wait for a quorum device."""
+        """How long the loss of a node can interrupt communication, including the wait for a quorum device."""
         return self._timeouts.silence_ms
 
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
-        """Also allow it in a quorate partition that is not a majority."""
+        """Return whether this node may keep feeding its watchdog, and so avoid a reset.
+
+        On Corosync, this can be allowed even without a majority of the nodes, provided that the partition has quorum.
+        """
         return super().may_feed_watchdog(now) or self._lease.holds(self._timeouts, now)
 
     @property
@@ -180,9 +189,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         ring = self._views.ring
         if ring is None:
-            return [("corosync", "its group is not joined yet")]
+            return [("corosync", "process group not joined yet")]
         alone = self._names(tuple(node for node in self._views.ring_nodes if node not in self._views.nodes))
-        waits = f", waited for: {', '.join(awaited)}" if (awaited := self._awaited(now)) else ""
+        waits = f", waiting for {', '.join(awaited)}" if (awaited := self._awaited(now)) else ""
         only = f", only Corosync runs on {', '.join(alone)}" if alone else ""
         return [("corosync", f"ring {ring.representative:x}.{ring.sequence:x}{only}{waits}")]
 
@@ -190,68 +199,80 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         names = {node.id: node.name for node in self._ring.nodes}
         return tuple(sorted(names.get(node, f"node {node}") for node in nodes))
 
-    # the door
+    # event handling
 
     def handle(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
-        """Take one event; the effects are to be performed in order."""
-        if self._life is Life.OVER:
+        """Update the membership state for one event.
+
+        Return the I/O requests (effects) that the caller must carry out, in order.
+        """
+        if self._lifecycle is Lifecycle.OVER:
             return []
         effects = self._dispatch(event, now)
-        if self._life is Life.LIVING and self._has_joined:
-            effects += [*self._judge(now), *self._agree(now)]
+        if self._lifecycle is Lifecycle.LIVING and self._has_joined:
+            effects += [*self._update_quorum(now), *self._agree(now)]
             self._renew_lease(now)
-        return [*effects, *self._tell_news(now), *self._announce(now)]
+        return [*effects, *self._notify_changes(now), *self._announce(now)]
 
     def _dispatch(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
         match event:
             case GroupChanged() | RingChanged() | GroupDelivered():
-                return self._group_said(event, now) if self._has_joined else []
+                return self._on_group_event(event, now) if self._has_joined else []
             case TimerFired(name):
                 return self._timer(name, now)
             case QuorumSaid():
-                self._quorum.said(event)
+                self._quorum.record_notification(event)
                 return []
-            case PeerLinkUp(peer, link) if self._life is Life.BEGINNING:
-                return [CloseLink(peer, link, "this node begins a new life")]
+            case PeerLinkUp(peer, link) if self._lifecycle is Lifecycle.BEGINNING:
+                return [CloseLink(peer, link, "this node is rejoining the cluster")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
-                return self._converse(self._delivery.stream(event, now))
+                return self._route_delivery_effects(self._delivery.stream(event, now))
             case LastWordHeard(word):
-                is_past = any(life.name == word.sender.name and life > word.sender for life in self.hears)
-                return [] if is_past or word.sender.name == self._name else [*self._emptying.heard(word, now)]
+                is_past = any(
+                    incarnation.name == word.sender.name and incarnation > word.sender for incarnation in self.hears
+                )
+                return [] if is_past or word.sender.name == self._name else [*self._draining.on_announcement(word, now)]
             case Booted():
                 return self._boot(event, now)
             case Persisted(token):
                 self._promises.persisted(token)
-                return self._live_if_ready(now) if self._life is Life.BEGINNING else []
+                return self._activate_if_ready(now) if self._lifecycle is Lifecycle.BEGINNING else []
             case PersistFailed(reason=reason):
-                return self._end(1, f"the node's state can't be written: {reason}")
+                return self._end(1, f"cannot write the node's state file: {reason}")
             case CorosyncEnded(reason):
-                return self._end(0 if self._life is Life.LEAVING else 1, f"Corosync has ended: {reason}")
+                return self._end(0 if self._lifecycle is Lifecycle.LEAVING else 1, f"Corosync has exited: {reason}")
             case RingSettings():
                 return self._reconfigured(event, now)
             case Paused(duration_ms):
                 return self._paused(duration_ms, now)
             case CorosyncPaused(silence_ms):
-                return self._live_anew("node.paused", f"Corosync has not answered for {silence_ms} ms", now)
+                return self._rejoin("node.paused", f"Corosync has not answered for {silence_ms} ms", now)
             case ControllerSaid(message):
-                return self._controller_said(message, now)
+                return self._on_controller_message(message, now)
             case ChildAttached() | ProcessStarted():
-                return self._child_came(event, now)
+                return self._on_child_started(event, now)
             case StopNodeAsked() | ProcessExited() | ProcessStarved() | ChildDetached() | ExecutorReported():
                 return self._supervise(event, now)
 
     def _timer(self, name: str, now: Milliseconds) -> list[CorosyncEffect]:
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
-        if name.startswith(EMPTYING_TIMERS):
-            return [*self._emptying.expire(name.removeprefix(EMPTYING_TIMERS))]
+        if name.startswith(DRAIN_TIMERS):
+            return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
         if name.startswith((DELIVERY_TIMERS, "session.")):
-            return self._converse(self._delivery.timer(name, now))
+            return self._route_delivery_effects(self._delivery.timer(name, now))
         if name == GOODBYE_TIMER:
-            return [LeaveGroup(), *self._end(0, "this node left the cluster; Corosync did not deliver its goodbye")]
-        if name == TURN_TIMER and self._life is Life.LIVING and self._has_joined:
-            return self._turn(now)
-        return []  # `handle` looks after every event whether somebody is still waited for
+            return [
+                LeaveGroup(),
+                *self._end(
+                    0,
+                    "this node left the cluster, but Corosync did not deliver the message that announces "
+                    "this to the other nodes",
+                ),
+            ]
+        if name == TURN_TIMER and self._lifecycle is Lifecycle.LIVING and self._has_joined:
+            return self._start_round(now)
+        return []  # `handle` rechecks the awaited nodes after every event
 
     def _reconfigured(self, ring: RingSettings, now: Milliseconds) -> list[CorosyncEffect]:
         self._ring, self._listed = ring, _listed(ring)
@@ -260,10 +281,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             self._timeouts, self._delivery.patience_ms = timeouts, timeouts.deadtime_ms
             self._promise.retime(timeouts.keepalive_ms, timeouts.silence_ms)
             self._promise.switch_to(timeouts.watchdog_ms)
-            # The old interval between two turns may count as a stall under the new timeouts.
+            # The previous interval between rounds could count as a stall under the new timeouts.
             self._answered_at = now
             effects.append(SetTimer(TURN_TIMER, now))
-        before, self._settings = self._settings, _told(self._settings, ring)
+        before, self._settings = self._settings, _controller_settings(self._settings, ring)
         return effects if self._settings == before else [*effects, ToController(SettingsChanged(self._settings))]
 
     def _renew_lease(self, now: Milliseconds) -> None:
@@ -274,10 +295,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             if answered is not None:
                 self._lease.renew(self.quorum, answered, self._timeouts, now)
 
-    # the node's life
+    # incarnations
 
-    def _live(self, now: Milliseconds) -> list[CorosyncEffect]:
-        self._forget_life()
+    def _on_incarnation_started(self, now: Milliseconds) -> list[CorosyncEffect]:
+        self._reset_incarnation_state()
         return self._readiness_changed(now)
 
     def _readiness_changed(self, now: Milliseconds) -> list[CorosyncEffect]:
@@ -289,37 +310,50 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [JoinGroup(), SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[CorosyncEffect]:
-        reason = f"this node did not run for {duration_ms} ms"
-        if self._life is Life.LIVING and self._promise.broken_by(duration_ms):
-            return self._reset(f"{reason}, and its watchdog stood still as well")
-        return self._live_anew("node.paused", reason, now)
+        reason = f"this node was paused for {duration_ms} ms"
+        if self._lifecycle is Lifecycle.LIVING and self._promise.broken_by(duration_ms):
+            return self._reset(f"{reason}, and so was its watchdog")
+        return self._rejoin("node.paused", reason, now)
 
-    def _live_anew(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
-        """The others went on without this node, or may have: whatever it knows of them, and they of it, is over."""
-        if self._life is not Life.LIVING:
+    def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
+        """Leave the process group and rejoin as if restarted, because the peers may have continued without
+        this node.
+        """
+        if self._lifecycle is not Lifecycle.LIVING:
             return []
         effects: list[CorosyncEffect] = [LeaveGroup()] if self._has_joined else []
-        effects += self._converse(self._delivery.end(now))
+        effects += self._route_delivery_effects(self._delivery.end(now))
         had_view = self.view is not None
-        self._forget_life()
+        self._reset_incarnation_state()
         self._quorum.left_view()
-        effects += [*self._begin_life(), Note("warning", event, f"{reason}; it begins a new life")]
-        return [*effects, *self._tell_view_lost(reason, now)] if had_view else effects
+        effects += [*self._begin_incarnation(), Note("warning", event, f"{reason}; rejoining the cluster")]
+        return [*effects, *self._notify_view_lost(reason, now)] if had_view else effects
 
-    def _take_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """To leave the group is no goodbye, and may overtake what is not sent yet: so that has to come back first."""
+    def _announce_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
+        """Tell the peers that this node is shutting down cleanly.
+
+        Stay in the Corosync process group until that message is delivered. Otherwise the peers could see the node leave
+        before they get the message, and would treat it as lost.
+        """
         if not self._has_joined:
             return self._end(0, "this node left the cluster")
         mine = self._views.proposal
         nodes = () if mine is None or self._views.is_settled else tuple(set(mine.nodes) & set(self._views.nodes))
         if self.left_running and not self._views.names_only(self._informed, nodes):
-            # They may have installed the view with this node, and would take its goodbye for an empty node.
-            return [LeaveGroup(), *self._end(0, "no goodbye is said: not all can know what is left running here")]
+            # New members may have installed the proposed view, and would assume that a node that leaves runs nothing.
+            return [
+                LeaveGroup(),
+                *self._end(
+                    0,
+                    "exiting without announcing a clean shutdown, because some nodes do not know that "
+                    "resources are still running here",
+                ),
+            ]
         return [Multicast(Goodbye(self._me)), SetTimer(GOODBYE_TIMER, Milliseconds(now + self._stall_ms))]
 
     # the group
 
-    def _group_said(
+    def _on_group_event(
         self, event: GroupChanged | RingChanged | GroupDelivered, now: Milliseconds
     ) -> list[CorosyncEffect]:
         match event:
@@ -332,11 +366,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return [SetTimer(AWAITED_TIMER, Milliseconds(max(now, max(ends, default=0))))]
             case GroupChanged():
                 return self._group_changed(event, now)
-            case GroupDelivered(message=Unheard(life)) if life == self._me:
-                return self._live_anew("node.dropped", "another node does not listen to this one", now)
-            case GroupDelivered(sender, Standing(life)) if self._views.ignores(sender):
-                # It would go on alone in a ring that has quorum. A ghost may have had the number of its process.
-                return [Multicast(Unheard(life))]
+            case GroupDelivered(message=Unheard(incarnation)) if incarnation == self._me:
+                return self._rejoin("node.dropped", "a peer has excluded this node as unresponsive", now)
+            case GroupDelivered(sender, Standing(incarnation)) if self._views.ignores(sender):
+                # Otherwise the sender would continue alone in a quorate ring. Its PID may match a stale group entry.
+                return [Multicast(Unheard(incarnation))]
             case GroupDelivered(sender, message):
                 return self._delivered(sender, message, now) if self._views.listens_to(sender) else []
 
@@ -344,15 +378,17 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._process is not None and (
             self._process not in change.members or any(each.process == self._process for each in change.left)
         ):
-            return self._live_anew("node.dropped", "Corosync says that this node has left", now)
+            return self._rejoin("node.dropped", "Corosync removed this node from the process group", now)
         effects: list[CorosyncEffect] = []
         for each in change.left:
-            life = self._views.life_of(each.process)
-            if each.reason == "procdown" and life is not None and not self._supervisor.fencing:
-                # Its node runs everything still, and its last words come after this one.
-                effects += self._emptying.heard(LastWord(life, "emptying", self._timeouts.deadtime_ms), now)
+            incarnation = self._views.incarnation_of(each.process)
+            if each.reason == "procdown" and incarnation is not None and not self._supervisor.fencing:
+                # The node's resources are still running, and its crash announcements will arrive only later.
+                effects += self._draining.on_announcement(
+                    LastWord(incarnation, "emptying", self._timeouts.deadtime_ms), now
+                )
         if self._views.group_changed(change.members, change.left, now) and (ignored := self._views.ignored):
-            effects.append(Multicast(Silent(ignored)))  # who has come does not know of them
+            effects.append(Multicast(Silent(ignored)))  # inform the processes that just joined
         return effects
 
     def _delivered(self, sender: Process, message: GroupMessage, now: Milliseconds) -> list[CorosyncEffect]:
@@ -364,28 +400,28 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case Unheard():
                 return []
             case Standing():
-                return self._heard(sender, message)
-            case Goodbye(life) if life == self._me:
+                return self._on_status_message(sender, message)
+            case Goodbye(incarnation) if incarnation == self._me:
                 return [LeaveGroup(), *self._end(0, "this node left the cluster")]
-            case Goodbye(life):
-                self._views.said_goodbye(sender, life, now)
+            case Goodbye(incarnation):
+                self._views.record_leave(sender, incarnation, now)
                 return []
             case Silent(processes):
                 return self._declared_silent(processes, now)
             case Carried():
-                self._views.took_part(sender, is_busy=message.more)
-                speaker = self._views.life_of(sender)
+                self._views.record_activity(sender, is_busy=message.more)
+                speaker = self._views.incarnation_of(sender)
                 if speaker is None or speaker == self._me:
                     return []
-                return self._converse(self._delivery.carried(speaker, message, self._views.proposed, now))
+                return self._route_delivery_effects(self._delivery.carried(speaker, message, self._views.proposed, now))
 
-    def _heard(self, sender: Process, standing: Standing) -> list[CorosyncEffect]:
-        self._views.heard(sender, standing)
+    def _on_status_message(self, sender: Process, standing: Standing) -> list[CorosyncEffect]:
+        self._views.record_status(sender, standing)
         if standing.sender != self._me:
             self._peers_changed = True
-            self._promise.heard(standing, self._me)
+            self._promise.record_acknowledgement(standing, self._me)
             promised = self._peer_promises.given
-            self._peer_promises.heard(standing, self.view)
+            self._peer_promises.record_heartbeat(standing, self.view)
             self._owes_answer |= self._peer_promises.given != promised
             return []
         self._returned = standing.sequence
@@ -393,17 +429,21 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return []
         self._turn_ends_with = 0
         self._unanswered_turns = self._unanswered_turns + 1 if self._views.agreed() is not None else 0
-        silent = self._views.turn()
+        silent = self._views.complete_round()
         return [Multicast(Silent(silent))] if silent else []
 
     def _declared_silent(self, processes: tuple[Process, ...], now: Milliseconds) -> list[CorosyncEffect]:
-        """It counts at its place in the order, for its sender too: of two that accuse each other one stays."""
+        """Handle a `Silent` message by excluding the process group members that it declares unresponsive.
+
+        Every node, including the sender, waits for Corosync to deliver the message, so all act in the same order. If
+        two nodes accuse each other, only the first message takes effect, and only one node is excluded.
+        """
         if self._process in processes:
-            return self._live_anew("node.dropped", "the others found this node silent", now)
+            return self._rejoin("node.dropped", "the other nodes declared this node unresponsive", now)
         silent = tuple(process for process in processes if self._views.listens_to(process))
         for process in silent:
             self._views.ignore(process, now)
-        text = "{} is in Corosync's group and does not take part: the others go on without it"
+        text = "Removing {} from the membership: it is in the Corosync process group but does not respond"
         names = self._names(tuple(process.node for process in silent))
         return [Note("warning", "peer.silent", text.format(name), {"peer": name}) for name in names]
 
@@ -411,28 +451,31 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _stall_ms(self) -> int:
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
-    def _turn(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """One standing at a time goes round for the turns, so that they stand still with the ring."""
+    def _start_round(self, now: Milliseconds) -> list[CorosyncEffect]:
+        """Start the next periodic round of status messages, unless the previous round is unfinished.
+
+        A peer's silence is measured in rounds, so a stalled Corosync ring does not make peers appear unresponsive.
+        """
         if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
-            reason = f"Corosync has delivered nothing of this node for {now - self._answered_at} ms"
-            return self._live_anew("node.stalled", reason, now)
+            reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
+            return self._rejoin("node.stalled", reason, now)
         effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
         if not self._turn_ends_with and self._views.ring is not None:
-            said = self._say(now)
+            said = self._next_status_message(now)
             self._turn_ends_with = said.sequence
             effects.append(Multicast(said))
         return effects
 
     def _announce(self, now: Milliseconds) -> list[CorosyncEffect]:
-        if self._life is not Life.LIVING or self._views.ring is None:
+        if self._lifecycle is not Lifecycle.LIVING or self._views.ring is None:
             return []
         last = self._standing
-        news = (self._views.proposal, self._supervisor.controller, self._promise.said_ms)
+        news = (self._views.proposal, self._supervisor.controller, self._promise.advertised_ms)
         if last and not self._owes_answer and (last.proposal, last.controller, last.resets_after_ms) == news:
             return []
-        return [Multicast(self._say(now))]
+        return [Multicast(self._next_status_message(now))]
 
-    def _say(self, now: Milliseconds) -> Standing:
+    def _next_status_message(self, now: Milliseconds) -> Standing:
         peers = list(self._views.peers.values())
         asked = peers if self._promise.wanted or any(peer.resets_after_ms for peer in peers) else []
         vouched = self.view.members if self.view is not None and self._views.is_settled else ()
@@ -442,7 +485,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             proposal=self._views.proposal,
             controller=self._supervisor.controller,
             quorate=self.quorum.quorate,
-            resets_after_ms=self._promise.said_ms,
+            resets_after_ms=self._promise.advertised_ms,
             hears=tuple(peer.sender for peer in asked),
             answers=tuple(peer.sequence if peer.sender in vouched else 0 for peer in asked),
         )
@@ -453,8 +496,12 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     # views
 
     def _awaited(self, now: Milliseconds) -> tuple[str, ...]:
-        """Nodes whose Corosync came into the ring within initdead, and that have not been in the view since.
-        While this node starts also those that it has not met: a rack that gets its power back is not in step."""
+        """Return the nodes to wait for before declaring quorum, because they may still be starting.
+
+        These are nodes that joined the Corosync ring less than `initdead` ago and are not yet cluster members. While
+        this node is itself starting, it also waits for all nodes that it has not seen yet, because machines boot at
+        different speeds after a power failure.
+        """
         # A quorate peer outside this view must not end the wait: this view would gain quorum and fence that peer.
         members = self.view.members if self.view is not None else ()
         if any(peer.quorate and peer.sender in members for peer in self._views.peers.values()):
@@ -470,8 +517,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             agreed = self._views.agreed()
             if agreed is None or not (self._quorum.knows(agreed.ring) or self._unanswered_turns > SILENT_TURNS):
                 return []
-            return [*self._tell_news(now), *self._install(agreed, now)]
-        if self._holds_back(now):
+            return [*self._notify_changes(now), *self._install(agreed, now)]
+        if self._postpones_proposal(now):
             return []
         effects: list[CorosyncEffect] = [*self._promises.reserve(number)]
         if self._promises.covers(number):
@@ -479,9 +526,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             self._promise.may_be_heard_by(self._names(self._views.nodes))
         return effects
 
-    def _holds_back(self, now: Milliseconds) -> bool:
-        """A node that is about to leave services running lets nobody new in. Nodes that start together wait for each
-        other, since each view costs an election."""
+    def _postpones_proposal(self, now: Milliseconds) -> bool:
+        """Return whether to postpone proposing a new membership.
+
+        There are two reasons to do so. First, a node that is shutting down with its resources left running must not
+        admit new members. Second, nodes that start together wait for each other, because every new membership triggers
+        a DC election.
+        """
         views = self._views
         if self._is_closed and self.view is not None:
             return not views.names_only(self.view.members, views.nodes)
@@ -501,13 +552,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         effects: list[CorosyncEffect] = [
             note_installed(Installed(view, change.left, change.lost, change.detected_at, ())),
             *self._remember_view(view, change.left, change.lost, change.detected_at),
-            *self._tell_view(ViewInstalled(view, quorum, change.left, change.lost, change.detected_at), now),
+            *self._notify_view(ViewInstalled(view, quorum, change.left, change.lost, change.detected_at), now),
         ]
         for peer in self._views.peers.values():
-            self._peer_promises.heard(peer, view)
-        return [*effects, *self._converse(self._delivery.installed(view, now))]
+            self._peer_promises.record_heartbeat(peer, view)
+        return [*effects, *self._route_delivery_effects(self._delivery.installed(view, now))]
 
-    def _judge(self, now: Milliseconds) -> list[CorosyncEffect]:
+    def _update_quorum(self, now: Milliseconds) -> list[CorosyncEffect]:
         before = self.quorum
         if before.quorate:
             self._unmet.clear()
@@ -516,23 +567,23 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _count_votes(self, awaited: tuple[str, ...]) -> Quorum:
         device_decides = self._ring.device_arbitrates and self._covers_ring
-        return self._quorum.judge(self._voters, awaited, device_decides=device_decides)
+        return self._quorum.evaluate(self._voters, awaited, device_decides=device_decides)
 
     # the controller
 
-    def _controller_said(
+    def _on_controller_message(
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
     ) -> list[CorosyncEffect]:
         match message:
             case Transmit():
-                return self._converse(self._delivery.transmit(message, now))
+                return self._route_delivery_effects(self._delivery.transmit(message, now))
             case StopReady(leave):
                 self._stop_ready(message)
                 self._is_closed = self._is_closed or bool(leave)
             case StillHere():
                 self._promise.wanted, self._dc = message.self_resets, message.dc
             case NodeList(nodes):
-                return [self._promises.keep_nodes(nodes)] if nodes != self._promises.asked.nodes else []
+                return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []
             case KnownDown(name, generation):
                 self._departed.fenced(name, generation, self.view)
                 return []
@@ -540,7 +591,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return self._reset(reason)
         return self._supervise(ControllerTold(message), now)
 
-    def _converse(self, delivery: list[DeliveryEffect]) -> list[CorosyncEffect]:
+    def _route_delivery_effects(self, delivery: list[DeliveryEffect]) -> list[CorosyncEffect]:
         effects: list[CorosyncEffect] = []
         for effect in delivery:
             match effect:
@@ -548,7 +599,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                     effects.append(ToController(effect))
                 case StreamBroken(peer, reason):
                     self._views.renew()
-                    text = f"The view is agreed on anew because of {peer.name}: {reason}"
+                    text = f"Forming a new cluster membership after a communication failure with {peer.name}: {reason}"
                     effects.append(Note("warning", "view.renewed", text, {"peer": peer.name}))
                 case _:
                     effects.append(effect)
@@ -559,7 +610,7 @@ def _listed(ring: RingSettings) -> tuple[str, ...]:
     return tuple(sorted(node.name for node in ring.nodes))
 
 
-def _told(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:
+def _controller_settings(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:
     ids = tuple(sorted((node.name, node.id) for node in ring.nodes))
     timeouts = ring.timeouts
     grace_ms = max(settings.stop_grace_ms, timeouts.stop_grace_ms)

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from heartbeat.config.corosync_conf import Section
 from heartbeat.config.corosync_nodes import ListedNode, listed, number
-from ipc.digits import is_number
+from ipc.text.integer_parsing import is_number
 
 PROVIDER = "corosync_votequorum"
 EXCLUDE_DEVICE = ("two_node", "auto_tie_breaker", "last_man_standing", "allow_downscale")
@@ -28,13 +28,15 @@ class DeviceSettings(Struct, frozen=True):
 
 
 class QuorumSettings(Struct, frozen=True):
-    """The settings in effect, after Corosync has applied its defaults and disabled conflicting options."""
+    """The effective quorum settings of corosync.conf, after Corosync has applied its defaults and disabled conflicting
+    options.
+    """
 
     nodes: tuple[ListedNode, ...]
     expected_votes: int
-    """Includes the votes of the quorum device."""
+    """The expected votes, including those of the quorum device."""
     two_node: bool
-    """Any one or two nodes have quorum. Corosync applies this even if the file lists more than two nodes."""
+    """Whether a partition of one or two nodes has quorum. Corosync applies this even if more nodes are listed."""
     wait_for_all: bool
     last_man_standing: bool
     tie_breaker: str
@@ -62,13 +64,19 @@ class QuorumSettings(Struct, frozen=True):
 
     @property
     def hazard(self) -> str:
-        """Why several partitions can have quorum although the cluster is not a `two_node` pair, or an empty string."""
+        """A warning if these settings let several partitions have quorum at the same time, otherwise "".
+
+        Two-node clusters never get the warning.
+        """
         if self.two_node and len(self.nodes) > 2:
             return f"quorum.two_node is set with {len(self.nodes)} nodes, so every partition has quorum (split brain)"
         return ""
 
     def votes_of(self, names: Collection[str], *, with_device: bool) -> int:
-        """Return the votes of a partition. `with_device`: the quorum device votes for it."""
+        """Return the total votes of the nodes in `names`.
+
+        If `with_device` is true, include the quorum device's votes.
+        """
         return sum(node.votes for node in self.nodes if node.name in names) + self.device_votes * with_device
 
     def has_quorum(self, names: Collection[str], *, with_device: bool) -> bool:
@@ -90,7 +98,10 @@ def is_quorate(votes: int, expected: int, *, two_node: bool, wins_tie: bool) -> 
 
 
 def tie_breakers(rule: str, members: Collection[int]) -> list[int]:
-    """Return the members that can break a tie, by priority. `rule` is `QuorumSettings.tie_breaker`."""
+    """Return the nodes that decide which partition keeps quorum in an even split, highest priority first.
+
+    `rule` is the configured choice of nodes, from `QuorumSettings.tie_breaker`.
+    """
     if rule in ("lowest", "highest"):
         return sorted(members, reverse=rule == "highest")
     return [node for node in map(int, rule.split()) if node in members]

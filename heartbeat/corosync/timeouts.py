@@ -8,20 +8,20 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import Section, parse, with_value
 from heartbeat.config.corosync_nodes import number
 from heartbeat.corosync.quorum_settings import QuorumSettings, read_quorum
-from heartbeat.timing import watchdog_timeout_ms
+from heartbeat.protocol_timeouts import watchdog_timeout_ms
 
 TOKEN_MS_DEFAULT = 3000
 KEEPALIVES_IN_TOKEN = 4
 _COEFFICIENT_MS_DEFAULT = 650
 _STOP_MS = 5000
-"""The least time that services get to stop on a node that has lost the vote of the quorum device."""
+"""The minimum time allowed for stopping resources on a node that has lost the quorum device's vote."""
 
 
 class Timeouts(Struct, frozen=True):
     """Corosync's effective timeouts, and the timeouts that Pacekeeper derives from them."""
 
     token_ms: int
-    """Includes `token_coefficient` for each node beyond two."""
+    """The effective token timeout, including `token_coefficient` for each node beyond two."""
     consensus_ms: int
     device_ms: int = 0
     """How long a new ring may wait for the quorum device (`sync_timeout`). It delivers no message meanwhile."""
@@ -38,28 +38,36 @@ class Timeouts(Struct, frozen=True):
 
     @property
     def silence_ms(self) -> int:
-        """How long the loss of one node can keep the surviving nodes from hearing each other."""
+        """How long the loss of one node can interrupt communication between the surviving nodes."""
         return self.deadtime_ms + self.device_ms
 
     @property
     def watchdog_ms(self) -> int:
-        """The watchdog timeout with which the surviving nodes outlast that silence."""
+        """A watchdog timeout that is long enough for the surviving nodes not to reset when another node is lost."""
         return watchdog_timeout_ms(self.silence_ms)
 
     @property
     def stop_grace_ms(self) -> int:
-        """The least `stop-grace`: the loser of a partition may get the device's decision later than the winner."""
+        """The minimum `stop-grace`, which is the time allowed for a partition without quorum to stop its resources.
+
+        It takes into account that the losing partition may receive the quorum device's decision later than the winning
+        one.
+        """
         return self.device_ms + _STOP_MS if self.device_ms else 0
 
     def stall_ms(self, *, is_new_ring: bool) -> int:
-        """Return the silence after which a ring counts as stuck. It allows for a second loss while a ring forms."""
+        """Return how long the Corosync ring may be silent before it counts as stuck.
+
+        The time allows for the loss of a second node while a new ring is forming.
+        """
         return self.deadtime_ms + (self.silence_ms if is_new_ring else self.deadtime_ms)
 
     def device_arbitrates(self, quorum: QuorumSettings) -> bool:
-        """Return whether watchdog fencing can rely on the quorum device to leave only one partition quorate.
+        """Return whether watchdog fencing can rely on the quorum device to leave only one partition with quorum.
 
-        A node that loses the device notices within two of the device's heartbeats, each 0.8 times its `timeout`.
-        That must fit into half the watchdog timeout. With `wait_for_all`, such a node may keep the vote.
+        This requires that a node notices the loss of the device within half the watchdog timeout. Noticing takes up to
+        two device heartbeats, each 0.8 times the device's `timeout`. With `wait_for_all`, the result is always False,
+        because a node may then keep the device's vote after losing contact with the device.
         """
         if quorum.device is None or quorum.wait_for_all:
             return False
@@ -75,7 +83,10 @@ def read_timeouts(root: Section) -> Timeouts:
 
 
 def configured_token_ms(root: Section) -> int:
-    """Return `totem.token`, without the addition for each node. Raises BadConf."""
+    """Return the base token timeout, `totem.token`.
+
+    It excludes the time that Corosync adds per node (`token_coefficient`). Raises BadConf.
+    """
     return number(root, "totem.token", 0) or TOKEN_MS_DEFAULT
 
 
@@ -90,12 +101,16 @@ def default_consensus_ms(token_ms: int) -> int:
 
 
 def with_token(text: str, token_ms: int) -> str:
-    """Return corosync.conf with another `totem.token`. Raises BadConf."""
+    """Return the text of corosync.conf with `totem.token` set to `token_ms`. Raises BadConf."""
     return with_scaled_consensus(text, with_value(text, "totem.token", str(token_ms)))
 
 
 def with_scaled_consensus(before: str, after: str) -> str:
-    """Return the file `after`, in which an explicit consensus keeps its ratio to the token timeout. Raises BadConf."""
+    """Adjust the consensus timeout after an edit of corosync.conf has changed the token timeout.
+
+    Return the text `after`, with any explicit consensus timeout multiplied by the same factor as the token timeout.
+    Raises BadConf.
+    """
     root = parse(after)
     if not number(root, "totem.consensus", 0):
         return after

@@ -1,14 +1,14 @@
-"""All that seals and opens with this node's keys: they change together."""
+"""Keep datagrams, streams and crash announcements on the same set of authentication keys."""
 
 import os
 
 import msgspec
 
 from heartbeat.config.authkeys import AuthKeys
-from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
-from heartbeat.daemon.last_words_process import LastWordsProcess
+from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
+from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
 from heartbeat.messages import Member
-from heartbeat.network.streams import StreamHub
+from heartbeat.network.tcp_streams import StreamHub
 from heartbeat.packets import Echo, OtherEngine, Packet, SizePacket
 from heartbeat.tiebreak.messages import Ask
 
@@ -16,40 +16,47 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class KeyRing:
-    """The keys of authkeys, in use by one life after the other."""
+    """Holds the keys from authkeys.
 
-    def __init__(self, keys: AuthKeys, streams: StreamHub, will: LastWordsProcess) -> None:
+    It updates the components that use them when the keys change or the messaging layer restarts.
+    """
+
+    def __init__(self, keys: AuthKeys, streams: StreamHub, will: CrashAnnouncerProcess) -> None:
         self.keys = keys
         self._streams = streams
-        self._will = will
+        self._crash_announcer = will
         self._opener = DatagramOpener(keys)
         self._sealer: DatagramSealer | None = None
         self._me: Member | None = None
 
-    def new_life(self, me: Member | None) -> None:
-        """From now on this node is `me` (None: not yet anybody)."""
+    def set_incarnation(self, me: Member | None) -> None:
+        """Set the sender identity for outgoing authenticated messages.
+
+        `me` is this node's name and the generation number of its current run. Pass None while the messaging layer is
+        restarting and has no generation number yet.
+        """
         self._me = me
         self._sealer = None if me is None else DatagramSealer(self.keys, me, os.urandom(SALT_BYTES))
-        self._streams.new_life(me)
-        self._seal_will()
+        self._streams.set_incarnation(me)
+        self._seal_crash_announcements()
 
-    def take(self, keys: AuthKeys) -> None:
-        """authkeys changed; this life goes on."""
+    def set_keys(self, keys: AuthKeys) -> None:
+        """Switch to new keys without restarting the messaging layer."""
         self.keys = keys
-        self._opener.take(keys)
-        self._streams.take(keys)
+        self._opener.set_keys(keys)
+        self._streams.set_keys(keys)
         if self._sealer is not None:
             self._sealer.use(keys.active)
-            self._seal_will()
+            self._seal_crash_announcements()
 
-    def _seal_will(self) -> None:
+    def _seal_crash_announcements(self) -> None:
         if self._me is not None and self._sealer is not None:
-            self._will.seal(self._sealer, self._me, _encode)
+            self._crash_announcer.seal(self._sealer, self._me, _encode)
 
     def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
-        """The datagram that carries it; None while this node is nobody."""
+        """Return an authenticated datagram containing the packet, or None while the messaging layer is restarting."""
         return None if self._sealer is None else self._sealer.seal(_encode(packet))
 
     def open(self, data: bytes, link: str) -> OpenedDatagram:
-        """Check a datagram that came on this link. Raises `datagram_seal.DatagramRefused`."""
+        """Verify and decode a datagram received on `link`. Raises `DatagramRefused`."""
         return self._opener.open(data, link)

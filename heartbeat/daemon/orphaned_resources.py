@@ -1,4 +1,4 @@
-"""Carries out `EmergencyStop` with the executor's files in the run directory and a real replacement process."""
+"""Stop the resources left behind by a crashed daemon, starting a replacement executor if necessary."""
 
 import os
 import subprocess
@@ -9,19 +9,20 @@ import msgspec
 from heartbeat.lock_file import is_locked
 from heartbeat.packets import Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
-from ipc.directories import NodeDirectories
+from ipc import entry_points
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
 from ipc.module_command import module_command
-from ipc.note import Note
 from ipc.supervision import SELF_STOP_FINISHED, STOP_ALL_OPTION
 
 POLL_MS = 50
 
 
 class OrphanedResources:
-    """The resources of a node whose supervising daemon has died.
+    """Stops the resources that are left running after the heartbeat daemon has died.
 
-    An executor holds `lrmd.lock` while it runs. It adds a resource to `lrmd/order` before starting it, and removes the
-    resource only after a successful stop.
+    Progress is read from two files of the executor (lrmd). `lrmd.lock` is locked while the executor runs. `lrmd/order`
+    lists each resource from just before its start until it has stopped successfully.
     """
 
     def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
@@ -31,7 +32,9 @@ class OrphanedResources:
         self._replacement: subprocess.Popen[bytes] | None = None
 
     def poll(self) -> Remains:
-        """Start an executor if one is needed, and return the progress of the stops."""
+        """Start lrmd if it is needed to stop the resources after a daemon crash, and return the progress of
+        the stops.
+        """
         run = self._directories.run
         is_replaced = self._replacement is not None and self._replacement.poll() is None
         step = self._stop.next_step(
@@ -47,7 +50,10 @@ class OrphanedResources:
         return "emptying"
 
     def _any_active(self) -> bool:
-        """Return whether any resource may be active. An unreadable list counts as active."""
+        """Return whether the executor's list of started resources has any entries.
+
+        If the list cannot be read, assume that resources are active.
+        """
         try:
             content = (self._directories.run / "lrmd" / "order").read_bytes()
             return bool(msgspec.msgpack.decode(content, type=tuple[str, ...]))
@@ -58,7 +64,7 @@ class OrphanedResources:
 
     def _start_executor(self) -> None:
         self._note(Note("warning", "executor.replaced", "lrmd is not running. Starting it to stop all resources"))
-        command, environment = module_command("lrmd")
+        command, environment = module_command(entry_points.EXECUTOR)
         try:
             self._replacement = subprocess.Popen(
                 [*command, STOP_ALL_OPTION],

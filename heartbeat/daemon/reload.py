@@ -1,7 +1,7 @@
-"""Changed files of a running node: read, checked, and changed where that is asked for, beside the daemon's loop.
+"""Edit, read and validate ha.cf and authkeys for a reload, in a worker thread.
 
-Nothing here touches what is at work. What comes out is either an answer that says why nothing is to be taken, or all
-that the daemon needs to go on with the new files.
+This module does not change the running daemon. It returns either an error or everything that the daemon needs to switch
+to the new configuration.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -11,16 +11,15 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from heartbeat.checks import CheckedFiles, check_files
 from heartbeat.config import authkeys_editing
-from heartbeat.config.alike import settings_of
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
-from heartbeat.config.comparison import compare_config, compare_keys
+from heartbeat.config.cluster_wide_settings import settings_of
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
 from heartbeat.config.links import Ucast
-from heartbeat.crypto.key_box import BadBox, KeyLock
-from heartbeat.daemon.watchdog_feeder import kept
+from heartbeat.config.reload_diff import compare_config, compare_keys
+from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
+from heartbeat.daemon.watchdog_feeder import load_reset_promise
 from heartbeat.file_changes import (
     AddKey,
     AddNode,
@@ -35,19 +34,20 @@ from heartbeat.file_changes import (
     SetTimes,
     TakeFiles,
 )
-from heartbeat.network.link_changes import LinkChanges, prepare, remaining
+from heartbeat.network.link_reconfiguration import LinkChanges, prepare, remaining
 from heartbeat.network.links import LinkError, UdpLink, address_of
 from heartbeat.network.pings import Pings
-from heartbeat.realtime import boot_clock
-from ipc.directories import NodeDirectories
-from ipc.saved_text import as_utf8
-from ipc.units import Milliseconds
-from ipc.whole_files import replace_file
+from heartbeat.preflight_checks import CheckedFiles, check_files
+from heartbeat.realtime_scheduling import boot_clock
+from ipc.files.atomic_write import replace_file
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.encodings import as_utf8
+from ipc.time_units import Milliseconds
 
 
 @dataclass(frozen=True, slots=True)
-class FilesInForce:
-    """What the node works with."""
+class ActiveConfig:
+    """The configuration, keys and open links that the daemon is currently using."""
 
     node: str
     bind: str | None
@@ -56,18 +56,18 @@ class FilesInForce:
     keys: AuthKeys
     links: tuple[UdpLink, ...]
     only_ipv4: tuple[str, ...] = ()
-    """The peers whose version knows nothing else."""
+    """The peers whose software version does not support IPv6."""
 
 
 @dataclass(frozen=True, slots=True)
-class Ready:
-    """What the node is to go on with."""
+class PreparedReload:
+    """A validated configuration whose sockets are open, ready for the daemon to apply."""
 
     config: HaConfig
     keys: AuthKeys
     links: LinkChanges
     pings: Pings | None
-    """None: the same addresses as before."""
+    """The new pinger, or None if the ping addresses are unchanged."""
     answer: FilesTaken
 
     def discard(self) -> None:
@@ -77,12 +77,14 @@ class Ready:
             self.pings.close()
 
 
-def read_again(
-    take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings] | None
-) -> Ready | FilesTaken:
-    """Make the change that is asked for, if any, and prepare what the files say then. It may take a while.
+def prepare_reload(
+    take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair, open_pings: Callable[[HaConfig], Pings] | None
+) -> PreparedReload | FilesTaken:
+    """Prepare a reload of ha.cf and authkeys: apply any requested edit, validate the files and open new sockets.
 
-    `open_pings`: None on an engine that has none.
+    This may block. Return a PreparedReload for the daemon to switch to. After an error or a dry run, return the reply
+    for the client (FilesTaken) instead. `open_pings` opens the sockets for ping nodes, and is None on Corosync, which
+    has none.
     """
     directory = running.directories.config
     try:
@@ -93,9 +95,9 @@ def read_again(
         return FilesTaken(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
     checked = check_files(running.directories, running.node, changed, running.only_ipv4)
     if checked.config is None or checked.keys is None:
-        return FilesTaken(take.number, ok=False, problems=checked.lines)
+        return FilesTaken(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:
-        text = f"engine {checked.config.engine}: this node runs on {running.config.engine} until it is stopped"
+        text = f"cannot switch to engine {checked.config.engine} while this node runs on {running.config.engine}"
         return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
@@ -113,48 +115,73 @@ def read_again(
         return FilesTaken(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
     config = compare_config(running.config, checked.config, times=isinstance(take.change, SetTimes)).config
     pings = None if open_pings is None or config.ping == running.config.ping else open_pings(config)
-    return Ready(config, checked.keys, links, pings, answer)
+    return PreparedReload(config, checked.keys, links, pings, answer)
 
 
 def _answer(
-    take: TakeFiles, running: FilesInForce, checked: CheckedFiles, config: HaConfig, keys: AuthKeys, lock: KeyLock
+    take: TakeFiles,
+    running: ActiveConfig,
+    checked: CheckedFiles,
+    config: HaConfig,
+    keys: AuthKeys,
+    lock: WrappingKeyPair,
 ) -> FilesTaken:
     compared = compare_config(running.config, config, times=isinstance(take.change, SetTimes))
     changes = (*compared.changes, *compare_keys(running.keys, keys))
     settings = settings_of(running.config, config) if take.trial else ()
-    return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys), settings=settings)
+    return FilesTaken(
+        take.number,
+        True,
+        changes,
+        compared.later,
+        checked.lines,
+        lock.show(keys),
+        settings=settings,
+        severities=checked.severities,
+    )
 
 
-def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
-    """Yield the harm that only a restart would do. A reload keeps the watchdog, and any link that is still needed."""
+def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
+    """Yield the problems that the new ha.cf would cause at the next restart: no working link to a peer, or no watchdog
+    although fencing relies on one.
+
+    These problems stay hidden until then, because a reload keeps the watchdog and any needed links open.
+    """
     since = Milliseconds(boot_clock() - running.config.deadtime)
     heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
     with suppress(LinkError):  # `check_files` reports names that do not resolve
         staying = remaining(running.links, file.links)
         if lost := {name for _, name in heard} - {name for link, name in heard if link in staying}:
             yield (
-                f"ha.cf on {running.node} has none of the links on which it hears {', '.join(sorted(lost))}: "
-                "add the new links on all nodes and reload them first"
+                f"ha.cf on {running.node} has none of the links that currently connect that node to "
+                f"{', '.join(sorted(lost))}. Add the new links and run 'heartbeat reload' on all nodes "
+                "before you remove the old links"
             )
-    if file.watchdog is None and kept(running.directories.run):
+    if file.watchdog is None and load_reset_promise(running.directories.run):
         yield (
             f"ha.cf on {running.node} has no watchdog, but the cluster relies on it to fence that node: "
             "restore the line, or first configure a fencing device and set fencing-watchdog-timeout=0"
         )
 
 
-def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mapping[str, bytes]:
-    """The new content of the file that the change is about; none if it is so already. Raises CannotChange, BadBox."""
+def _changed(change: FileChange, running: ActiveConfig, lock: WrappingKeyPair) -> Mapping[str, bytes]:
+    """Compute the new contents of ha.cf or authkeys for a requested change, keyed by file name.
+
+    The result is empty if the files need no edit. Raise CannotChange if the edit is impossible, or BadBox if a new key
+    cannot be decrypted.
+    """
     if isinstance(change, RemoveNode) and change.node == running.node:
-        return {}  # this node is still there to say that it leaves, and needs its own file until then
+        return {}  # the removed node needs its own file until it has left
     if running.config.engine == "corosync":
         if isinstance(change, AddNode | RemoveNode):
-            return {}  # ha.cf fits any nodes
+            return {}  # with Corosync, ha.cf does not list the nodes
         if isinstance(change, MoveAddress | SetTimes | MeasureTimes):
-            what = "addresses" if isinstance(change, MoveAddress) else "times"
-            raise CannotChange(f"with engine corosync the {what} are those of corosync.conf: 'crm corosync' changes it")
+            what = "addresses" if isinstance(change, MoveAddress) else "timeouts"
+            raise CannotChange(
+                f"with engine corosync, the {what} are set in corosync.conf; change them with 'crm corosync'"
+            )
     if isinstance(change, PutRingFiles):
-        raise CannotChange("Corosync is not the engine of this node")
+        raise CannotChange("this node does not use Corosync")
     if isinstance(change, MeasureTimes):
         return {}
     if isinstance(change, AddNode | RemoveNode | MoveAddress | SetTimes):
@@ -169,7 +196,7 @@ def _edited(path: Path, edit: Callable[[bytes], bytes]) -> Mapping[str, bytes]:
     return {} if new == data else {path.name: new}
 
 
-def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, running: FilesInForce) -> bytes:
+def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, running: ActiveConfig) -> bytes:
     text = data.decode("utf-8", errors="surrogateescape")
     match change:
         case AddNode(node, addresses):
@@ -185,11 +212,16 @@ def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, r
 
 
 def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
-    """initdead is written too: it would follow deadtime, and a node that boots would wait for nobody."""
+    """Return the timeouts to write to ha.cf for a timeout change.
+
+    `initdead` is written explicitly, because its default is derived from `deadtime`. A shorter `deadtime` would
+    otherwise leave a booting node too little time to wait for its peers.
+    """
     bound = {"watchdog": config.watchdog, "arbiter": config.arbiter, "ping": config.ping}
     if names := [name for name, value in bound.items() if value]:
         raise CannotChange(
-            f"what {names[0]} promises rests on the times: stop the cluster, and change them in ha.cf on each node"
+            f"timeouts cannot be changed safely at runtime while '{names[0]}' is configured: stop the "
+            "cluster and edit ha.cf on each node"
         )
     keepalive, deadtime = change.keepalive_ms, change.deadtime_ms
     warntime = deadtime // 2 if deadtime // 2 > keepalive else (keepalive + deadtime) // 2
@@ -197,8 +229,8 @@ def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
     return {"keepalive": keepalive, "warntime": warntime, "deadtime": deadtime, "initdead": initdead}
 
 
-def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
-    """What ucast lines may call a node that goes; never where another one is."""
+def _addresses(change: RemoveNode, running: ActiveConfig) -> set[str]:
+    """Return the addresses and host names of a node that is being removed, excluding any that another node uses."""
     heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
     found = {address for name, address in heard if name == change.node} | set(change.addresses)
     found -= {address for name, address in heard if name != change.node} | {link.local for link in running.links}
@@ -210,18 +242,18 @@ def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
 
 
 def changed_keys(
-    data: bytes, keys: AuthKeys | None, change: AddKey | SealWith | DropKeys, node: str, lock: KeyLock
+    data: bytes, keys: AuthKeys | None, change: AddKey | SealWith | DropKeys, node: str, lock: WrappingKeyPair
 ) -> bytes:
-    """authkeys after a change, on this node. Raises CannotChange, BadBox."""
+    """Return the content of this node's authkeys after a key change. Raises CannotChange or BadBox."""
     if keys is None:
-        return data  # the check says what is wrong
+        return data  # `check_files` reports the error
     match change:
         case AddKey(number, boxes):
             box = next((box.content for box in boxes if box.node == node), None)
             if box is None:
-                raise CannotChange(f"key {number} was not locked for this node")
+                raise CannotChange(f"the key rotation request contains no copy of key {number} for this node")
             return authkeys_editing.with_key(data, keys, number, lock.open(box))
         case SealWith(number):
-            return authkeys_editing.sealing_with(data, keys, number)
+            return authkeys_editing.with_active_key(data, keys, number)
         case DropKeys(but):
             return authkeys_editing.without_others(data, keys, but)

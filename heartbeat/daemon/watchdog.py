@@ -1,11 +1,11 @@
-"""The watchdog: a device that reboots the machine unless it is written to again and again (ha.cf: `watchdog`).
+"""Access to the watchdog device, which reboots the machine unless it is written to regularly.
 
-It is fed by the event loop itself, so that a loop that hangs is a reason to reboot. Its timeout comes from
-`heartbeat.timing.watchdog_timeout_ms`. Left in good order, it is told that it may stop (the
-letter V before it is closed). However else this process ends, the machine reboots when the device's time is over,
-unless another heartbeat feeds it before.
+The event loop itself feeds the device, so a hung loop causes a reboot.
+`heartbeat.protocol_timeouts.watchdog_timeout_ms` gives the timeout. A clean shutdown disarms the device with the magic
+close character. After any other exit the machine reboots when the timeout expires, unless a new daemon feeds the device
+first.
 
-Source: the kernel's Documentation/watchdog/watchdog-api.rst; what that leaves open, drivers/watchdog/watchdog_dev.c.
+Sources: the kernel's Documentation/watchdog/watchdog-api.rst and drivers/watchdog/watchdog_dev.c.
 """
 
 import array
@@ -15,11 +15,11 @@ import os
 import struct
 from pathlib import Path
 
-from heartbeat.timing import WATCHDOG_S_MIN, watchdog_timeout_ms
-from ipc.note import Note
+from heartbeat.protocol_timeouts import WATCHDOG_S_MIN, watchdog_timeout_ms
+from ipc.log.record import Note
 
 FEED_S = 0.5
-"""How often it is fed."""
+"""The interval between writes to the watchdog."""
 
 _SYSFS = Path("/sys")
 _MISC_MAJOR = 10
@@ -33,23 +33,27 @@ _INFO = struct.Struct("=II32s")
 
 
 class Watchdog:
-    """An armed device."""
+    """An open, armed watchdog device."""
 
     def __init__(self, device: str) -> None:
-        """Opening it arms it. Raises OSError."""
+        """Open the device, which arms it. Raises OSError."""
         self.device = device
-        # Not blocking: a FIFO that somebody laid there must not keep the messaging layer from starting.
+        # O_NONBLOCK prevents startup from hanging if the path is a FIFO.
         self._descriptor = os.open(device, os.O_WRONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         self.feed()
 
     @property
     def timeout_s(self) -> int | None:
-        """After so many seconds without food it reboots the machine; None: the device does not say."""
-        return self._ask(_GETTIMEOUT, 0)
+        """The watchdog timeout in seconds, or None if the device does not report it."""
+        return self._ioctl(_GETTIMEOUT, 0)
 
     @property
     def resets_after_ms(self) -> int:
-        """After so long without food it resets the machine, whatever became of this process; 0: that is not certain."""
+        """The watchdog's timeout in milliseconds, provided that the device is certain to reset the machine even if this
+        process dies.
+
+        Otherwise 0.
+        """
         options = self._options()
         certain = options & _MAGICCLOSE and not options & _ALARMONLY
         return (self.timeout_s or 0) * 1000 if certain else 0
@@ -63,54 +67,55 @@ class Watchdog:
         return int(limit) * 1000 if limit.isdecimal() else 0
 
     def set_timeout(self, wanted_s: int) -> int | None:
-        """Make the time as long as wanted, or, where the driver can't do that, as little longer as it can.
+        """Set the timeout to `wanted_s`, or to the next longer value that the driver supports.
 
-        A driver may refuse to change it at all, refuse what is outside its limits, or round: so what it says
-        afterwards counts, which is the result.
+        Return the timeout that the driver then reports, because drivers may reject or round the value.
         """
         wanted_s = max(wanted_s, WATCHDOG_S_MIN)
         before_s = self.timeout_s
         longest = wanted_s if before_s is None else max(wanted_s, before_s)
         for attempt_s in range(wanted_s, longest + 1):
-            real_s = self._ask(_SETTIMEOUT, attempt_s)
+            real_s = self._ioctl(_SETTIMEOUT, attempt_s)
             if real_s is not None and real_s >= WATCHDOG_S_MIN:
                 break
         timeout_s = self.timeout_s
-        pretimeout_s = self._ask(_GETPRETIMEOUT, 0)
+        pretimeout_s = self._ioctl(_GETPRETIMEOUT, 0)
         if timeout_s is not None and pretimeout_s and timeout_s - pretimeout_s < WATCHDOG_S_MIN:
-            # It comes so long before the end: set for a longer time, it would strike between two feeds.
-            self._ask(_SETPRETIMEOUT, 0)
+            # The pretimeout is relative to the expiry. With the shorter timeout, it would fire between two feeds.
+            self._ioctl(_SETPRETIMEOUT, 0)
         return timeout_s
 
     def shortcomings(self) -> list[str]:
-        """What this device does otherwise than people expect of a watchdog."""
+        """Return a warning for each way in which the device does not behave like a normal watchdog."""
         found = []
         options = self._options()
         if options & _ALARMONLY:
-            found.append("it raises an alarm and does not reboot this machine")
+            found.append("this watchdog only raises an alarm and does not reboot this machine")
         if options and not options & _MAGICCLOSE:
-            found.append("it stops when heartbeat dies, and reboots this machine only when heartbeat hangs")
+            found.append("this watchdog reboots this machine if heartbeat hangs, but not if heartbeat crashes")
         if self._attribute("nowayout") == "1":
-            found.append("it can't be stopped (nowayout): this machine reboots after `heartbeat stop`, too")
+            found.append(
+                "this watchdog cannot be disarmed (nowayout), so this machine reboots even after `heartbeat stop`"
+            )
         return found
 
     def feed(self) -> None:
-        """Put the reboot off. Raises OSError."""
+        """Restart the watchdog's countdown. Raises OSError."""
         os.write(self._descriptor, b"\0")
 
     def disarm(self) -> None:
-        """No reboot any more, as far as the device allows that."""
+        """Disarm the watchdog if the device allows it, and close it."""
         with contextlib.suppress(OSError):
             os.write(self._descriptor, b"V")
         self.abandon()
 
     def abandon(self) -> None:
-        """Close it without a word: it reboots the machine."""
+        """Close the device without disarming it, so that it reboots the machine."""
         with contextlib.suppress(OSError):
             os.close(self._descriptor)
 
-    def _ask(self, request: int, value: int) -> int | None:
-        """The answer of a request that takes and gives a number; None where it is refused."""
+    def _ioctl(self, request: int, value: int) -> int | None:
+        """Run an ioctl with an integer argument and return the result, or None if it fails."""
         answer = array.array("i", [value])
         try:
             fcntl.ioctl(self._descriptor, request, answer)
@@ -138,11 +143,15 @@ class Watchdog:
 
 
 def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None, list[Note]]:
-    """The armed device, and what people should know of it. Without it the node goes on, as the classic program does."""
+    """Open and arm a watchdog device.
+
+    Return the Watchdog and the messages that the caller must log. If the device cannot be opened, return None in place
+    of the Watchdog. The node then runs without one, as in classic Heartbeat.
+    """
     try:
         watchdog = Watchdog(device)
     except OSError as error:
-        text = f"The watchdog {device} is not armed: {error.strerror}; a node that hangs is not rebooted"
+        text = f"The watchdog {device} is not armed: {error.strerror}. This node will not be rebooted if it hangs"
         return None, [Note("error", "watchdog.refused", text)]
     timeout_s = watchdog.set_timeout(watchdog_timeout_ms(silence_ms) // 1000)
     within = "" if timeout_s is None else f" within {timeout_s} s"
@@ -151,9 +160,9 @@ def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None
     taken_over_s = watchdog_timeout_ms(takeover_ms) // 1000
     if timeout_s is not None and timeout_s > taken_over_s:
         text = (
-            f"The watchdog {device} can't be set to less than {timeout_s} s, and without fencing the others take over "
-            f"after {taken_over_s} s: what runs here can be active twice in between. Fence, or let deadtime and "
-            f"stop-grace together be {timeout_s} s"
+            f"The watchdog {device} has a minimum timeout of {timeout_s} s, but without fencing, "
+            f"failover begins after {taken_over_s} s. Resources could run on two nodes in between. "
+            f"Configure fencing, or increase deadtime plus stop-grace to {timeout_s} s"
         )
         notes.append(Note("error", "watchdog.too_slow", text))
     notes += [

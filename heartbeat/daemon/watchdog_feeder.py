@@ -1,7 +1,7 @@
-"""When the watchdog of a node is armed, fed and let go, and what the next heartbeat of the same boot has to know of it.
+"""Arm, feed and disarm the node's watchdog, and record whether the peers rely on it for fencing.
 
-A heartbeat that dies leaves its watchdog running, and services too. One that is started in its place must not feed that
-watchdog: the others wait for the reset, and then start what runs here. So that promise is written down.
+If the daemon crashes, its watchdog and resources keep running. The peers wait for the reset and then start those
+resources, so a restarted daemon must not feed the watchdog. A file in the run directory records this obligation.
 """
 
 import asyncio
@@ -13,19 +13,19 @@ from typing import Any
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
 from heartbeat.file_changes import WatchdogNow
-from heartbeat.layer import MessagingLayer
-from heartbeat.realtime import boot_clock
-from ipc.note import Note
-from ipc.reboot import WATCHDOG_VARIABLE
+from heartbeat.messaging_layer import MessagingLayer
+from heartbeat.realtime_scheduling import boot_clock
+from ipc.log.record import Note
+from ipc.system.reboot import WATCHDOG_VARIABLE
 
 _FILE = "resets-itself"
 _BOOT = Path("/proc/sys/kernel/random/boot_id")
 FAILED = 0
-"""Instead of a time: the watchdog did not reset this machine when it should have, and is not relied on again."""
+"""Recorded in place of a timeout if the watchdog failed to reset the machine. It is then no longer used for fencing."""
 
 
 class WatchdogFeeder:
-    """Feeds it for as long as the node's core allows that."""
+    """Feeds the watchdog for as long as the membership state machine allows it."""
 
     def __init__(
         self, run: Path, node: MessagingLayer[Any], note: Callable[[Note], None], reboot: Callable[[str], None]
@@ -35,7 +35,7 @@ class WatchdogFeeder:
         self._timer: asyncio.TimerHandle | None = None
         self._unfed = False
         self.resets_after_ms = 0
-        """The time after which it resets this machine, where that is certain."""
+        """The timeout after which the watchdog is certain to reset the machine, or 0."""
 
     @property
     def is_armed(self) -> bool:
@@ -47,20 +47,26 @@ class WatchdogFeeder:
         return self._node.watchdog_now(self.resets_after_ms, self._watchdog.longest_ms if self._watchdog else 0)
 
     async def await_promised_reset(self) -> None:
-        """An earlier heartbeat died here: the others wait until the watchdog has reset this machine, and so does this
-        one. To feed it again would leave running what they start."""
-        time_ms = kept(self._run)
+        """At startup, check whether the previous daemon crashed while the peers relied on watchdog fencing.
+
+        If so, wait for the watchdog to reset this machine. The peers assume that the reset happens, so feeding the
+        watchdog again could leave resources running on two nodes.
+        """
+        time_ms = load_reset_promise(self._run)
         if not time_ms:
             return
-        text = f"An earlier heartbeat died, and the others count on a reset: waiting {time_ms} ms for the watchdog"
+        text = (
+            "The previous heartbeat daemon crashed, and the other nodes expect this node to reset. Waiting "
+            f"{time_ms} ms for the watchdog"
+        )
         self._note(Note("critical", "watchdog.awaited", text))
         await asyncio.sleep(time_ms / 1000 + FEED_S)
-        text = "The watchdog did not reset this machine: it is not relied on again"
+        text = "The watchdog did not reset this machine and will no longer be used for fencing"
         self._note(Note("error", "watchdog.broken", text))
-        keep(self._run, FAILED)
+        save_reset_promise(self._run, FAILED)
 
     def arm(self, config: HaConfig, *, is_machine: bool) -> None:
-        """As ha.cf asks for. Where that is not possible the node goes on without, as the classic program does."""
+        """Arm the watchdog that ha.cf configures. If that fails, continue without it, as classic Heartbeat does."""
         device = config.watchdog
         if device is None:
             return
@@ -73,35 +79,44 @@ class WatchdogFeeder:
         if self._watchdog is None:
             return
         os.environ[WATCHDOG_VARIABLE] = device  # for the children
-        if kept(self._run) != FAILED:
+        if load_reset_promise(self._run) != FAILED:
             self.resets_after_ms = self._watchdog.resets_after_ms
         self._feed(self._watchdog)
 
     def promise(self, *, given: bool) -> None:
-        """The others count on this machine's reset, or do so no more."""
+        """Save, in the run directory, whether the peers rely on this node's watchdog to fence it.
+
+        A restarted daemon reads this record.
+        """
         if given:
-            keep(self._run, self.resets_after_ms)
+            save_reset_promise(self._run, self.resets_after_ms)
         else:
-            forget(self._run)
+            clear_reset_promise(self._run)
 
     def node_left(self) -> None:
-        """In good order: no reset follows, unless the others count on one."""
+        """Disarm the watchdog after this node has left the cluster cleanly.
+
+        Keep it armed if the peers still rely on it to fence this node.
+        """
         if self._watchdog is None:
             return
         if self._node.keeps_watchdog:
             left, awaited = ", ".join(self._node.left_running), ", ".join(self._node.awaited)
-            what = f"{left} runs on" if left else f"{awaited} may still migrate here"
-            text = f"The watchdog resets this machine: the others count on that, and can't know that {what}"
+            what = f"{left} is still running here" if left else f"{awaited} may still migrate here"
+            text = (
+                "The watchdog will reset this machine. The other nodes rely on this reset for fencing, "
+                f"and they do not know that {what}"
+            )
             self._note(Note("critical", "watchdog.kept", text))
         else:
             self._watchdog.disarm()
             self._watchdog = None
             if self._node.resets_itself:
-                forget(self._run)
+                clear_reset_promise(self._run)
         self.close()
 
     def close(self) -> None:
-        """A watchdog that is still armed resets the machine."""
+        """Stop feeding and close the watchdog. If it is still armed, it resets the machine."""
         if self._timer is not None:
             self._timer.cancel()
         if self._watchdog is not None:
@@ -112,7 +127,10 @@ class WatchdogFeeder:
         before = boot_clock()
         may_feed = self._node.may_feed_watchdog(before)
         if not may_feed and not self._unfed:
-            text = "This node does not hear enough others, which may go on without it: its watchdog is not fed"
+            text = (
+                "No longer feeding the watchdog: this node has lost contact with the majority, which may "
+                "start its resources"
+            )
             self._note(Note("error", "watchdog.unfed", text))
         self._unfed = not may_feed
         try:
@@ -120,20 +138,28 @@ class WatchdogFeeder:
                 watchdog.feed()
                 self._retime(watchdog)
         except OSError as error:
-            self._note(Note("error", "watchdog.failed", f"{watchdog.device} can't be fed: {error.strerror}"))
+            self._note(
+                Note("error", "watchdog.failed", f"Cannot feed the watchdog {watchdog.device}: {error.strerror}")
+            )
         after = boot_clock()
         if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
-            self._reboot("this process stood still while it fed the watchdog, and the others may have gone on")
+            self._reboot(
+                "the heartbeat daemon was paused while feeding the watchdog, and the other nodes may "
+                "have begun a failover"
+            )
         self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
 
     def _retime(self, watchdog: Watchdog) -> None:
-        """Set the timeout that the core asks for. This also feeds the device. Raises OSError."""
+        """Set the watchdog timeout that the membership state machine requests.
+
+        This also feeds the device. Raises OSError.
+        """
         if not (due_ms := self._node.watchdog_timeout_due()):
             return
         before_ms = self.resets_after_ms
         announced_ms = max(before_ms, due_ms)
         if self._node.resets_itself:
-            keep(self._run, announced_ms)
+            save_reset_promise(self._run, announced_ms)
         timeout_ms = (watchdog.set_timeout(due_ms // 1000) or 0) * 1000
         if self._node.resets_itself and timeout_ms > announced_ms:
             # The driver has rounded up, and the peers must learn of that timeout first.
@@ -151,18 +177,24 @@ class WatchdogFeeder:
             self._note(Note("warning", "watchdog.outdated", text))
 
 
-def keep(run: Path, watchdog_ms: int) -> None:
-    """Write it down: a reset follows when nobody feeds the watchdog for so long. Raises OSError."""
+def save_reset_promise(run: Path, watchdog_ms: int) -> None:
+    """Record that the peers rely on this node's watchdog for fencing.
+
+    They expect the machine to reset once the watchdog has not been fed for `watchdog_ms`. Raises OSError.
+    """
     (run / _FILE).write_text(f"{_BOOT.read_text(encoding='ascii').strip()} {watchdog_ms}\n", encoding="ascii")
 
 
-def forget(run: Path) -> None:
-    """Nobody counts on it any more."""
+def clear_reset_promise(run: Path) -> None:
+    """Delete the record that the peers rely on a watchdog reset."""
     (run / _FILE).unlink(missing_ok=True)
 
 
-def kept(run: Path) -> int | None:
-    """What an earlier heartbeat of this boot promised: the watchdog's time in ms, or FAILED; None: nothing."""
+def load_reset_promise(run: Path) -> int | None:
+    """Return the watchdog timeout, in ms, after which the peers expect this node to reset itself.
+
+    Return FAILED if the watchdog failed to reset the machine, or None if nothing was recorded during this boot.
+    """
     try:
         boot, _, time = (run / _FILE).read_text(encoding="ascii").partition(" ")
         return int(time) if boot == _BOOT.read_text(encoding="ascii").strip() else None

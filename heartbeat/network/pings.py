@@ -1,28 +1,28 @@
-"""Reachability of the addresses that ha.cf's `ping` and `ping_group` lines name, by ICMP echo.
+"""Check the addresses in the `ping` and `ping_group` lines of ha.cf with ICMP echo requests.
 
-What follows from it is decided by `heartbeat.tiebreak.ping_node`. An address that this node answers itself, or that is
-a peer's, tells nothing of the network and does not count there.
+`heartbeat.tiebreak.ping_node` evaluates the results. Addresses of this node or of a peer prove nothing about the
+network, so they are not used as tiebreakers.
 """
 
 import contextlib
 import socket
 from collections.abc import Callable
 
-from heartbeat.addresses import is_ipv6, on_device, zone_of
+from heartbeat.ip_addresses import is_ipv6, on_device, zone_of
 from heartbeat.network.interfaces import family_of, is_local, own_address_to, socket_address
 from heartbeat.network.links import LinkError, resolve
-from ipc.echo import EchoSocket
-from ipc.note import Note
-from ipc.units import Milliseconds
+from ipc.log.record import Note
+from ipc.system.icmp_echo import EchoSocket
+from ipc.time_units import Milliseconds
 
 _REPLIES_AT_ONCE = 64
 EVERY_MS_MAX = 1000
 _SENT_MAX = 64
-"""So many questions are remembered: a later answer does not count."""
+"""The number of requests whose send time is kept. A reply to an older request is not used as a tiebreaker."""
 
 
 class Pings:
-    """Asks every address now and then, and knows which answered lately."""
+    """Sends echo requests and tracks which addresses replied recently."""
 
     def __init__(
         self,
@@ -33,13 +33,14 @@ class Pings:
         witness: Callable[[Milliseconds], None] = lambda _asked_at: None,
         is_peer: Callable[[str], bool] = lambda _address: False,
     ) -> None:
-        """`silent_after`: milliseconds without an answer after which an address counts as silent.
+        """Set up pings to the hosts in `names`.
 
-        `witness` is told when a question was sent that an address in the network has answered.
+        A host counts as unreachable after `silent_after` milliseconds without a reply. Whenever a host outside the
+        cluster replies, the callback `witness` receives the time at which that ping was sent.
         """
         self._silent_after = silent_after
         self.every_ms = every_ms
-        """How often they are to be asked."""
+        """The interval between echo requests."""
         self._witness, self._is_peer = witness, is_peer
         self._sent: dict[int, Milliseconds] = {}
         self._note = note
@@ -48,76 +49,79 @@ class Pings:
         self._told_useless: set[str] = set()
         self._sequence = 0
         self._names: dict[str, str] = {}
-        """Address -> its name in ha.cf."""
+        """The name in ha.cf of each address."""
         self._echoes: dict[tuple[socket.AddressFamily, str], EchoSocket] = {}
-        """By family and zone: routers on two interfaces often have the same link-local address."""
+        """The sockets by family and zone, because routers on different interfaces often share a link-local address."""
         for name in names:
             self._open(name)
 
     @property
     def sockets(self) -> list[socket.socket]:
-        """Where answers arrive."""
+        """The sockets on which replies arrive."""
         return [echo.socket for echo in self._echoes.values()]
 
     def _open(self, name: str) -> None:
         try:
             address = resolve(name)
-            if _way(address) not in self._echoes:
-                self._echoes[_way(address)] = EchoSocket(family_of(address))
+            if _socket_key(address) not in self._echoes:
+                self._echoes[_socket_key(address)] = EchoSocket(family_of(address))
         except LinkError as error:
-            self._note(Note("warning", "ping.unknown", f"ping {name} is not asked: {error}"))
+            self._note(Note("warning", "ping.unknown", f"Cannot ping {name}: {error}"))
         except OSError as error:
-            self._note(Note("warning", "ping.unavailable", f"ping {name} is not asked: {error}"))
+            self._note(Note("warning", "ping.unavailable", f"Cannot ping {name}: {error}"))
         else:
             self._names[address] = name
 
-    def ask(self, now: Milliseconds) -> None:
-        """Send one echo request to each; tell who became silent."""
+    def send_requests(self, now: Milliseconds) -> None:
+        """Ping each configured address, and log the addresses that have stopped replying."""
         self._sequence = (self._sequence + 1) & 0xFFFF
         self._sent[self._sequence] = now
         if len(self._sent) > _SENT_MAX:
             del self._sent[next(iter(self._sent))]
         for address in self._names:
-            self._tell(address, now)
-            with contextlib.suppress(OSError):  # its interface is not there
-                self._echoes[_way(address)].ask(self._sequence, socket_address(address, 0))
+            self._log_reachability(address, now)
+            with contextlib.suppress(OSError):  # the interface is missing
+                self._echoes[_socket_key(address)].send_request(self._sequence, socket_address(address, 0))
 
     def receive(self, now: Milliseconds) -> None:
-        """Take the answers that are there."""
+        """Process the pending echo replies."""
         for (_, zone), echo in self._echoes.items():
             self._receive(echo, zone, now)
 
     def _receive(self, echo: EchoSocket, zone: str, now: Milliseconds) -> None:
         for _ in range(_REPLIES_AT_ONCE):
             try:
-                source, sequence = echo.hear() or ("", 0)
+                source, sequence = echo.receive_reply() or ("", 0)
             except OSError:
                 return
             address = on_device(source, zone)
             if address in self._names:
                 self._answered[address] = now
-                self._tell(address, now)
+                self._log_reachability(address, now)
                 asked_at = self._sent.get(sequence)
-                if asked_at is not None and self._tells(address):
+                if asked_at is not None and self._is_external(address):
                     self._witness(asked_at)
 
     def status(self, now: Milliseconds) -> list[tuple[str, bool]]:
-        """Each name, and whether it answered lately."""
+        """Return each ping target and whether it replied recently."""
         return [(name, self._answers(address, now)) for address, name in self._names.items()]
 
     @property
-    def can_tell(self) -> bool:
-        """Whether any address is asked that is neither this node's nor known as a peer's."""
+    def has_external_address(self) -> bool:
+        """Whether at least one ping address belongs to neither this node nor a known peer."""
         return any(not _is_own(address) and not self._is_peer(address) for address in self._names)
 
-    def _tells(self, address: str) -> bool:
-        """Whether an answer has come over the network, from somebody who is no node."""
-        reason = "a node of this cluster has it" if self._is_peer(address) else ""
+    def _is_external(self, address: str) -> bool:
+        """Return whether a ping address is outside the cluster.
+
+        If it belongs to a cluster node, log a warning the first time.
+        """
+        reason = "the address belongs to a cluster node" if self._is_peer(address) else ""
         if not reason and _is_own(address):
-            reason = "this node has it itself"
+            reason = "it belongs to this node"
         if reason and address not in self._told_useless:
             self._told_useless.add(address)
-            text = f"{self._names[address]} can't tell whether this node is cut off: {reason}"
+            text = f"The ping address {self._names[address]} cannot be used to detect network isolation: {reason}"
             self._note(Note("warning", "ping.useless", text, {"address": address}))
         return not reason
 
@@ -130,22 +134,22 @@ class Pings:
         answered = self._answered.get(address)
         return answered is not None and now - answered <= self._silent_after
 
-    def _tell(self, address: str, now: Milliseconds) -> None:
+    def _log_reachability(self, address: str, now: Milliseconds) -> None:
         answers = self._answers(address, now)
         if self._told.get(address, False) == answers:
             return
         self._told[address] = answers
         name = self._names[address]
-        text = f"{name} answers" if answers else f"{name} does not answer any more"
+        text = f"The ping address {name} is reachable" if answers else f"The ping address {name} is no longer reachable"
         self._note(
             Note("info" if answers else "warning", "ping.changed", text, {"address": address, "answers": answers})
         )
 
 
-def _way(address: str) -> tuple[socket.AddressFamily, str]:
+def _socket_key(address: str) -> tuple[socket.AddressFamily, str]:
     return family_of(address), zone_of(address)
 
 
 def _is_own(address: str) -> bool:
-    """Whether this machine has the address now: what it sends there would come from there."""
+    """Return whether the address is currently configured on this machine."""
     return is_local(address) if is_ipv6(address) else own_address_to(address) == address

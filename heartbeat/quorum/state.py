@@ -1,37 +1,44 @@
-"""What this node may do in its view: quorum, with all that is known of the nodes that are not in it (pure core)."""
+"""The pure core that derives a node's quorum from votes, the arbiter, ping nodes and fencing results."""
 
 from heartbeat.events import AskArbiter, Effect
 from heartbeat.messages import Member, Quorum, QuorumChanged, View
 from heartbeat.packets import NO_ARBITER, Heartbeat, view_id
+from heartbeat.protocol_timeouts import Timing
 from heartbeat.quorum.votes import QuorumCore
 from heartbeat.supervision.events import ToController
-from heartbeat.tiebreak.evidence import Evidence, Tiebreakers
+from heartbeat.tiebreak.arbiter_vote import ArbitersVote
 from heartbeat.tiebreak.messages import ArbiterAnswer
 from heartbeat.tiebreak.ping_node import PingNode
-from heartbeat.tiebreak.vote import ArbitersVote
-from heartbeat.timing import Timing
-from heartbeat.views.detector import Detector
-from ipc.note import Note
+from heartbeat.tiebreak.quorum_inputs import Evidence, Tiebreakers
+from heartbeat.views.failure_detector import Detector
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from ipc.units import Milliseconds
 
 TIMER_PREFIX = "quorum."
 ALONE_TIMER = "quorum.alone"
 ASK_TIMER = "quorum.ask"
 ASK_MS_MAX = 1000
+"""The longest interval between requests to the arbiter, whose timeout does not depend on the nodes' settings."""
 
 
 class QuorumState:
-    """Owns what the view is worth. It is looked at again whenever something was found out that may change it."""
+    """Tracks whether the current cluster membership has quorum, and re-evaluates that whenever the members, votes or
+    tiebreakers change.
+    """
 
     def __init__(
         self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Tiebreakers, *, contested: bool
     ) -> None:
-        """`contested`: as the disk has it."""
+        """Create the quorum state of the node `name`.
+
+        `contested` comes from the state file. It is true if this node was last running alone in a two-node cluster, at
+        a time when its peer may have been fencing it.
+        """
         self._name = name
         self._ties = ties
         self._core = QuorumCore(name, nodes, timing.initdead_ms, waits_for_all=ties.wait_for_all, contested=contested)
-        self._ask_every_ms = max(timing.keepalive_ms, min(ASK_MS_MAX, (timing.deadtime_ms - timing.warntime_ms) // 3))
+        self._ask_every_ms = min(ASK_MS_MAX, max(timing.keepalive_ms, (timing.deadtime_ms - timing.warntime_ms) // 3))
         self._vote = ArbitersVote(bool(ties.arbiter), max(3 * self._ask_every_ms, timing.deadtime_ms))
         self._ping_node = PingNode(ties.pings, timing.deadtime_ms)
         self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
@@ -39,23 +46,26 @@ class QuorumState:
         self._began_at = Milliseconds(0)
         self._view: View | None = None
         self._members: frozenset[Member] = frozenset()
-        """Those of the last view."""
+        """The members of the last installed view."""
         self._together = 0
-        """The newest view of which this node knows that the other of two has installed it as well."""
+        """The latest view that both nodes of a two-node cluster are known to have installed."""
         self._down: tuple[str, ...] = ()
         self._fencing = True
         self._arbiter_told = True
         self._one_sided = False
         self.result = self._core.result(self._began_at, self._began_at)
-        """What the view is worth."""
+        """The current quorum state."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes with a vote."""
+        """The nodes that count towards quorum."""
         return self._core.nodes
 
     def is_contested(self, before: bool) -> bool:
-        """Whether this one of two nodes goes on while the other one may have it reset. `before`: as it was."""
+        """Return whether this node is running alone while its peer may be fencing it.
+
+        `before` is the previous value.
+        """
         other = self._other()
         if self._view is None or not other:
             return before
@@ -63,66 +73,83 @@ class QuorumState:
             return False
         return before or (self.result.quorate and self._fencing)
 
-    # what happens to the node
+    # local events
 
-    def live(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
-        """A life begins."""
+    def start_incarnation(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
+        """Reset the quorum state because this node's messaging layer has started or restarted, and start polling the
+        arbiter.
+        """
         self._me, self._detector, self._began_at = me, detector, now
         self._together = 0
-        self._vote.new_life()
+        self._vote.start_incarnation()
         self._ping_node.other_reaches = False
         return [SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))] if self._ties.arbiter else []
 
-    def end_life(self) -> None:
-        """The others went on without this node."""
-        self._core.new_life()
+    def end_incarnation(self) -> None:
+        """Forget the earlier memberships on which two-node quorum decisions are based.
+
+        Call this when the messaging layer restarts, because the peer may meanwhile have continued without this node.
+        """
+        self._core.start_incarnation()
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
-        """A view holds. `down`: those outside it that are off for certain."""
+        """Compute quorum for a new cluster membership. `down` lists the nodes outside it that are known to be down."""
         self._view, self._members, self._down = view, frozenset(view.members), down
         self._core.installed(view, still_heard)
         self._meet_quorate()
-        self.result = self._judge(now)
+        self.result = self._evaluate(now)
 
     def after_installed(self, still_heard: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """What follows once the controller knows the view."""
+        """Return the quorum-related actions to carry out once the controller knows about a new membership.
+
+        As needed, they log a warning about missing quorum, send a request to the arbiter, and set the timer after which
+        this node may start without its peer.
+        """
         effects: list[Effect] = []
         if self._core.is_left_behind and not self.result.quorate and len(self.nodes) == 2:
             others = ", ".join(still_heard or self._core.absent_voters())
-            text = f"{others} does not hear this node and went on without it: no quorum here until both are in one view"
+            text = (
+                f"No quorum: {others} receives no heartbeats from this node and has continued without it. "
+                "Check the network and firewall"
+            )
             effects.append(Note("warning", "quorum.left_behind", text, {"peer": others}))
         elif self.result.why:
-            effects.append(_told(self.result))
-        return [*effects, *self._ask(now), *self._wait_alone(now)]
+            effects.append(_no_quorum_warning(self.result))
+        return [*effects, *self._query_arbiter(now), *self._wait_alone(now)]
 
     def left_view(self) -> None:
-        """This node is in no view."""
+        """Drop quorum because this node is no longer a cluster member."""
         self._view = None
         self._core.left_view()
         self.result = self._core.result(self._began_at, self._began_at)
 
     def notes(self, configured: tuple[str, ...]) -> list[Effect]:
-        """What is to be said of the votes at each start."""
+        """Return the warnings about the voting configuration, which are logged at startup and on reload."""
         effects: list[Effect] = []
         if unlisted := [name for name in configured if name not in self.nodes]:
-            text = f"ha.cf names {', '.join(unlisted)}, without a vote so far; `crm node add NAME` gives one"
+            text = f"Nodes in ha.cf that have no vote yet: {', '.join(unlisted)}. Run 'crm node add NAME' for each"
             effects.append(Note("warning", "quorum.unlisted", text))
         votes = len(self.nodes)
         if votes % 2 == 0 and not (votes == 2 and self._ties.arbiter):
-            fate = "both halves go on" if votes == 2 else "neither half goes on"
-            text = f"With {votes} votes, {fate} after an even split: without fencing its loser can't be known"
+            fate = (
+                ("both nodes can keep quorum, which causes split brain unless fencing is configured")
+                if votes == 2
+                else "neither half has quorum"
+            )
+            text = f"The cluster has {votes} votes. If a network partition splits it evenly, {fate}"
             effects.append(Note("notice", "quorum.even", text, {"expected": votes}))
         if self._ties.arbiter and votes != 2:
             text = (
-                f"The arbiter {self._ties.arbiter} is not asked: it decides between two nodes, and {votes} have a vote"
+                f"The arbiter {self._ties.arbiter} is not used: it requires exactly two voting nodes, "
+                f"but the cluster has {votes}"
             )
             effects.append(Note("warning", "arbiter.needless", text))
         return effects
 
-    # what it hears
+    # external inputs
 
-    def heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
-        """A peer's heartbeat."""
+    def on_heartbeat(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
+        """Update the tiebreaker and quorum state from a member's heartbeat."""
         view = self._view
         if view is None or heartbeat.sender not in self._members:
             return []
@@ -130,13 +157,13 @@ class QuorumState:
             self._together = view.number
             self._ping_node.other_reaches = heartbeat.reaches
             answers = dict(zip(heartbeat.hears, heartbeat.answers, strict=False))
-            self._vote.other_said(heartbeat.arbiter, answers.get(self._me, 0))
+            self._vote.record_peer_mode(heartbeat.arbiter, answers.get(self._me, 0))
         news = self._meet_quorate()
-        judged = self.look(now) if news or self._follows() else []
+        judged = self.reevaluate(now) if news or self._follows() else []
         return [*self._compare(heartbeat), *judged]
 
     def _compare(self, heartbeat: Heartbeat) -> list[Effect]:
-        """An arbiter that only one of the two asks decides nothing."""
+        """Warn if the peer has no arbiter configured, because the arbiter then has no effect."""
         one_sided = self._vote.configured and heartbeat.arbiter == NO_ARBITER and heartbeat.sender.name == self._other()
         if one_sided == self._one_sided:
             return []
@@ -144,15 +171,18 @@ class QuorumState:
         if not one_sided:
             return []
         name, other = self._ties.arbiter, heartbeat.sender.name
-        text = f"{other} does not ask the arbiter {name}, so it decides nothing: give both nodes the same ha.cf"
+        text = f"The arbiter {name} has no effect because {other} does not use it. Use the same ha.cf on both nodes"
         return [Note("warning", "arbiter.one_sided", text, {"peer": other})]
 
     def _follows(self) -> bool:
-        """Whether this node has no vote, and goes by what the one of the two says that is in its view."""
+        """Return whether this node is a non-voting member of a cluster with two voting nodes and an arbiter.
+
+        Such a node takes the arbiter's decision from the voting node in its partition.
+        """
         return self._vote.configured and len(self.nodes) == 2 and self._name not in self.nodes
 
     def _meet_quorate(self) -> bool:
-        """A member that has quorum was with all, or with one that was. True if that is news."""
+        """End the `wait_for_all` wait if another member already has quorum. Return True if this call ended it."""
         if self._view is None or self._core.is_complete:
             return False
         heard = self._detector.heard
@@ -162,75 +192,85 @@ class QuorumState:
         return False
 
     def known_down(self, down: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """A node was fenced, or a person says that it is off."""
+        """Re-evaluate quorum after a node was fenced or an administrator confirmed that it is down."""
         self._down = down
-        return self.look(now)
+        return self.reevaluate(now)
 
-    def fences(self, fencing: bool, now: Milliseconds) -> list[Effect]:
-        """Whether the cluster fences."""
+    def set_fencing(self, fencing: bool, now: Milliseconds) -> list[Effect]:
+        """Record whether fencing is enabled, and re-evaluate quorum if that changed."""
         if fencing == self._fencing:
             return []
         self._fencing = fencing
-        return self.look(now)
+        return self.reevaluate(now)
 
-    def count_by(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """The list of nodes with a vote counts once it is on disk."""
+    def set_voters(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
+        """Switch to a new list of the nodes that count towards quorum.
+
+        If the change is committed, the caller must write the list to disk first.
+        """
         if not nodes or nodes == self.nodes:
             return []
-        self._core.count_by(nodes)
-        note = Note("notice", "quorum.nodes", "The nodes with a vote changed", {"nodes": ",".join(nodes)})
-        return [note, *self.look(now)]
+        self._core.set_voters(nodes)
+        note = Note("notice", "quorum.nodes", "The list of voting nodes changed", {"nodes": ",".join(nodes)})
+        return [note, *self.reevaluate(now)]
 
-    def asks_addresses(self, pings: bool) -> None:
-        """ha.cf has other `ping` lines."""
+    def set_pings_configured(self, pings: bool) -> None:
+        """Record whether ha.cf has a usable ping address."""
         self._ping_node.configured = pings
 
     def address_answered(self, asked_at: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """An address of ha.cf's `ping` lines answers what it was asked then."""
+        """Record a reply to the ping that was sent at `asked_at`."""
         self._ping_node.answered(asked_at)
-        return [] if self.result.quorate or self._view is None else self.look(now)
+        return [] if self.result.quorate or self._view is None else self.reevaluate(now)
 
     def timer(self, name: str, now: Milliseconds) -> list[Effect]:
-        """One of the timers named `quorum.*` fired."""
+        """Handle the expiry of a `quorum.*` timer."""
         if name == ASK_TIMER:
-            return [*self._ask(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
-        return self.look(now)
+            return [*self._query_arbiter(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
+        return self.reevaluate(now)
 
-    # what heartbeats say of it
+    # values advertised in heartbeats
 
     @property
     def stance(self) -> int:
-        """To the arbiter."""
+        """This node's arbiter mode, which states whether it relies on the arbiter's vote for quorum."""
         return self._vote.stance
 
     @property
     def agreed_stance(self) -> int:
-        """The same, as far as the other node knows it."""
+        """A code for whether this node needs the arbiter's vote for quorum.
+
+        After the node switches back to using the arbiter, the old code is returned until the peer has acknowledged the
+        switch.
+        """
         return self._vote.agreed_stance
 
     @property
     def needs_answers(self) -> bool:
-        """Whether heartbeats have to answer those of the other node."""
+        """Whether this node's heartbeats must acknowledge those of its peer.
+
+        This is needed when an arbiter is configured.
+        """
         return self._vote.configured
 
     def reaches(self, now: Milliseconds) -> bool:
-        """Whether an address of `ping` answers."""
+        """Return whether a ping address replied recently."""
         return self._ping_node.reaches(now)
 
     def sent(self, sequence: int) -> None:
-        """A heartbeat went out."""
+        """Record that a heartbeat was sent."""
         self._vote.sent(sequence)
 
     # the arbiter
 
     def _pair(self) -> tuple[str, ...]:
-        """The two nodes between whom an arbiter or an address decides."""
+        """Return the sorted names of the voting nodes if there are exactly two, otherwise an empty tuple."""
         return tuple(sorted(self.nodes)) if len(self.nodes) == 2 else ()
 
     def _other(self) -> str:
         return next((name for name in self._pair() if name != self._name), "")
 
-    def _ask(self, now: Milliseconds) -> list[Effect]:
+    def _query_arbiter(self, now: Milliseconds) -> list[Effect]:
         pair, view = self._pair(), self._view
         if not self._vote.configured or self._name not in pair or view is None:
             return []
@@ -240,23 +280,26 @@ class QuorumState:
         question = self._vote.ask(
             self._me, pair, view.number, self._together, wants=alone or late, down=other in self._down, now=now
         )
-        return [AskArbiter(question), *self._tell_arbiter(now)]
+        return [AskArbiter(question), *self._log_arbiter_state(now)]
 
-    def arbiter_said(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
-        """An answer of the arbiter."""
+    def on_arbiter_reply(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
+        """Handle a reply from the arbiter."""
         if self._vote.answer(answer, self._name, now):
-            return self._ask(now)
-        return [*self._tell_arbiter(now), *self.look(now)]
+            return self._query_arbiter(now)
+        return [*self._log_arbiter_state(now), *self.reevaluate(now)]
 
-    def _tell_arbiter(self, now: Milliseconds) -> list[Effect]:
+    def _log_arbiter_state(self, now: Milliseconds) -> list[Effect]:
         answers = not self._vote.is_silent(now)
         if answers == self._arbiter_told:
             return []
         self._arbiter_told = answers
         name = self._ties.arbiter
         if answers:
-            return [Note("notice", "arbiter.answers", f"The arbiter {name} answers again", {"arbiter": name})]
-        text = f"The arbiter {name} does not answer: without it both nodes go on when they do not hear each other"
+            return [Note("notice", "arbiter.answers", f"The arbiter {name} is responding again", {"arbiter": name})]
+        text = (
+            f"The arbiter {name} is not responding. Without it, both nodes can keep quorum if they lose "
+            "contact with each other"
+        )
         return [Note("warning", "arbiter.silent", text, {"arbiter": name})]
 
     def is_arbiter_silent(self, now: Milliseconds) -> bool:
@@ -264,23 +307,28 @@ class QuorumState:
         return self._vote.configured and self._vote.is_silent(now)
 
     def status(self, now: Milliseconds) -> tuple[tuple[str, str], ...]:
-        """What `heartbeat status` tells of the arbiter."""
+        """Return the line about the arbiter that `heartbeat status` prints.
+
+        Do not reword its prefix "no answer", because tools from earlier releases look for it.
+        """
         if not self._vote.configured:
             return ()
         words = "answers"
         if self._vote.is_silent(now):
-            words = "no answer" + ("; both nodes do without it" if self._vote.is_dispensed_with else "")
+            words = "no answer" + (
+                "; both nodes are operating without the arbiter" if self._vote.is_dispensed_with else ""
+            )
         elif self._vote.state() == "given":
             words = "answers, and has given its vote to this node"
         return ((f"arbiter {self._ties.arbiter}", words),)
 
-    # judging
+    # evaluation
 
     def _silent_since(self) -> Milliseconds:
         heard_at = self._detector.last_heard_of(self._core.absent_voters())
         return self._began_at if heard_at is None else max(self._began_at, heard_at)
 
-    def _judge(self, now: Milliseconds) -> Quorum:
+    def _evaluate(self, now: Milliseconds) -> Quorum:
         silent_since = self._silent_since()
         vote = self._vote.state()
         if self._follows():
@@ -291,21 +339,21 @@ class QuorumState:
             vote=vote,
             arbiter=self._ties.arbiter,
             fencing=self._fencing,
-            survivor_reaches=decided or self._ping_node.speaks_for_survivor(silent_since, now),
-            starter_reaches=decided or self._ping_node.speaks_for_starter(now),
+            survivor_reaches=decided or self._ping_node.allows_survivor(silent_since, now),
+            starter_reaches=decided or self._ping_node.allows_lone_start(now),
             reached_since=Milliseconds(0) if decided else self._ping_node.reached_since(now),
         )
         return self._core.result(silent_since, now, known)
 
-    def look(self, now: Milliseconds) -> list[Effect]:
-        """Judge again, and tell what changed."""
-        result = self._judge(now)
+    def reevaluate(self, now: Milliseconds) -> list[Effect]:
+        """Re-evaluate quorum, and report any change to the controller and the log."""
+        result = self._evaluate(now)
         if result == self.result:
             return self._wait_alone(now)
         quorate_before, self.result = self.result.quorate, result
         if self._view is None:
             return []
-        text = f"The view is {'quorate' if result.quorate else 'not quorate'} now"
+        text = f"This partition is {'quorate' if result.quorate else 'not quorate'} now"
         note = Note(
             "notice",
             "quorum.changed",
@@ -313,7 +361,7 @@ class QuorumState:
             {"votes": result.votes, "expected": result.expected, "quorate": result.quorate},
         )
         notes = [note] if result.quorate != quorate_before or not result.why else []
-        reason = [_told(result)] if result.why else []
+        reason = [_no_quorum_warning(result)] if result.why else []
         return [*notes, *reason, ToController(QuorumChanged(result)), *self._wait_alone(now)]
 
     def _wait_alone(self, now: Milliseconds) -> list[Effect]:
@@ -324,5 +372,5 @@ class QuorumState:
         return [SetTimer(ALONE_TIMER, at)] if at > now else []
 
 
-def _told(result: Quorum) -> Note:
+def _no_quorum_warning(result: Quorum) -> Note:
     return Note("warning", "quorum.waits", f"No quorum: {result.why}", {"votes": result.votes})

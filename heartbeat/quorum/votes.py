@@ -1,30 +1,35 @@
-"""Quorum: what the votes of the installed view are worth.
+"""The vote counting rules of the native cluster stack.
 
-Votes are counted against all nodes of the node list, never against a view: otherwise a cluster could shrink, view by
-view, into two halves that both believe in themselves.
+Votes are counted against the full node list, never against the previous view. Otherwise a cluster could shrink step by
+step into two partitions that both have quorum.
 
-- More than half of the votes are quorum, and may change the configuration.
-- One of two goes on and may change it where it has lost its partner from a quorate view of this life.
-- One of two that never met the other goes on after initdead, and changes it by force alone.
-- An arbiter or a ping node can only take that away (docs/design/nodes-and-views.md, "Two nodes").
+- A majority has quorum and may change the configuration.
+- One of two nodes keeps both rights if it shared a quorate view with its peer during this incarnation.
+- One of two nodes that has not seen its peer gains quorum after initdead. Configuration changes then require force.
+- An arbiter or ping node can only withhold quorum (docs/design/membership.md).
 """
 
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
-from heartbeat.tiebreak.evidence import NOTHING, Evidence
-from ipc.units import Milliseconds
+from heartbeat.tiebreak.quorum_inputs import NOTHING, Evidence
+from ipc.time_units import Milliseconds
 
-_WAY_OUT = "if {0} is off for good: stonith_admin --confirm={0}"
+_CONFIRM_ADVICE = "if you have verified that {0} is powered off, run 'stonith_admin --confirm={0}'"
 
 
 class QuorumCore:
-    """Keeps what this life of the node has to remember for the two-node rule."""
+    """Decides whether a membership has quorum by counting votes.
+
+    It also remembers earlier memberships, which determine whether one node of a two-node cluster may run alone.
+    """
 
     def __init__(
         self, me: str, nodes: tuple[str, ...], initdead_ms: int, *, waits_for_all: bool = False, contested: bool = False
     ) -> None:
-        """`waits_for_all`: no quorum before this process was in a view with all nodes, or with one that was.
+        """Create the vote counter of the node `me`.
 
-        `contested`: this node was lost while both of two may have gone on.
+        With `waits_for_all`, the node gets no quorum until it has formed a membership either with all nodes or with a
+        node that has quorum. `contested` means that this node last went down during a possible split brain in a
+        two-node cluster.
         """
         self._contested = contested
         self._me = me
@@ -33,40 +38,46 @@ class QuorumCore:
         self._waits_for_all = waits_for_all
         self._view: View | None = None
         self._partners: set[str] = set()
-        """Voters that this life was in a quorate view with, and that did not go on without it since."""
+        """The voters that shared a quorate view with this incarnation and have not excluded it since."""
         self._goes_on = False
-        """It was found that this node may go on without the other of two, until both are in one view."""
+        """Whether this node has been allowed to run without its peer. This lasts until both share a view again."""
         self._left_behind = False
-        """A voter went on without this node in this life: it is no node that starts alone."""
+        """Whether a voter has excluded this incarnation, so that the rule for starting alone does not apply."""
         self._complete = False
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes with a vote."""
+        """The nodes that count towards quorum."""
         return self._nodes
 
     @property
     def is_complete(self) -> bool:
-        """Whether all nodes were together since this process started, or since one started that was met."""
+        """Whether `wait_for_all` is satisfied, because this node or a member has seen all nodes together."""
         return self._complete
 
-    def count_by(self, nodes: tuple[str, ...]) -> None:
-        """The node list changed. A member that gets its vote now is a partner, as if it had come with it."""
+    def set_voters(self, nodes: tuple[str, ...]) -> None:
+        """Switch to a new list of the nodes that count towards quorum.
+
+        A current member that is added to the list is treated as if it had had a vote since it joined.
+        """
         self._nodes = nodes
         if self._view is not None and self._has_majority(self._view):
             self._partners.update(self._other_voters(self._view))
 
-    def new_life(self) -> None:
-        """This node begins a new life: it knows of no partner, as if the machine had been started just now."""
+    def start_incarnation(self) -> None:
+        """Reset the two-node quorum state as if the node had just booted.
+
+        Call this whenever the messaging layer restarts.
+        """
         self._view = None
         self._partners.clear()
         self._goes_on = self._left_behind = False
 
     def installed(self, view: View, still_heard: tuple[str, ...]) -> None:
-        """A view was installed. `still_heard`: members of the one before that went on without this node.
+        """Record a new cluster membership.
 
-        They do not hear us and are alive, so they keep the quorum of two nodes, and we must not: that decides a link
-        that is cut in one direction.
+        `still_heard` lists former members that are still sending heartbeats but have dropped this node, as happens when
+        a link fails in one direction. In a two-node cluster, such a peer keeps quorum, so this node gives it up.
         """
         self._view = view
         if any(name in self._nodes for name in still_heard):
@@ -80,17 +91,21 @@ class QuorumCore:
             self._goes_on = self._left_behind = False
 
     def met_complete(self) -> None:
-        """A member of the view says that all nodes were together since it started."""
+        """Record that another member has already satisfied `wait_for_all`."""
         self._complete = True
 
     def left_view(self) -> None:
-        """This node is in no view: others decide without it from now on."""
+        """Record that this node is no longer a cluster member, which means that its peers may continue without it."""
         self._view = None
         self._partners.clear()
         self._goes_on = False
 
     def result(self, silent_since: Milliseconds, now: Milliseconds, known: Evidence = NOTHING) -> Quorum:
-        """What the view is worth. `silent_since`: when another voter was heard last, or when this life began."""
+        """Return the quorum state of the current membership.
+
+        `silent_since` is the time of the last contact with a voting node that is now absent, or this node's start time
+        if there was no contact.
+        """
         view = self._view
         votes = 0 if view is None else sum(name in self._nodes for name in view.names)
         expected = len(self._nodes)
@@ -105,7 +120,7 @@ class QuorumCore:
             return Quorum(True, "majority", votes, expected, config_writes=True)
         if expected != 2:
             return Quorum(False, "none", votes, expected, config_writes=False)
-        # Members without a vote judge as the one voter among them does: a view should be of one mind.
+        # Non-voting members apply the same rules as the voter, so that all members of a view agree.
         why = self._objection(absent[0], silent_since, now, known)
         if why:
             return Quorum(False, "none", votes, expected, config_writes=False, why=why)
@@ -115,56 +130,65 @@ class QuorumCore:
         return Quorum(True, basis, votes, expected, config_writes=survives, undisputed=known.vote == "given")
 
     def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Evidence) -> str:
-        """Why this node may not go on without the other one; empty where it may."""
-        way_out = _WAY_OUT.format(other)
+        """Return the reason why this node may not continue without its peer, or an empty string if it may."""
+        way_out = _CONFIRM_ADVICE.format(other)
         if known.vote == "refused":
             self._goes_on = False
-            self._partners.discard(other)  # it has gone on, and may have changed the configuration
-            return f"{other} serves: it has the vote of the arbiter {known.arbiter}, which hears it"
+            self._partners.discard(other)  # the peer continued and may have changed the configuration
+            return f"{other} is still active and holds the vote of the arbiter {known.arbiter}"
         if other in known.down:
             return ""
         if self._left_behind:
-            return f"{other} does not hear this node and went on without it; {way_out}"
+            return f"{other} received no heartbeats from this node and continued without it; {way_out}"
         if self._goes_on:
             return ""
         if known.vote == "open":
             return (
-                f"{other} is not heard, and the arbiter {known.arbiter} has not given its vote to this node; {way_out}"
+                f"{other} is unreachable, and the arbiter {known.arbiter} has not given its vote to this "
+                f"node; {way_out}"
             )
         if known.vote == "kept" and not known.fencing:
-            return f"{other} served last, by the vote of the arbiter {known.arbiter}, and is not heard; {way_out}"
+            return (
+                f"{other} is unreachable, but holds the vote of the arbiter {known.arbiter} and may still "
+                f"run resources; {way_out}"
+            )
         if other in self._partners:
             if known.vote == "given" or known.survivor_reaches:
                 return ""
-            self._partners.discard(other)  # it may have gone on: from now on this node is one that starts alone
+            self._partners.discard(other)  # the peer may have continued, so treat this node as starting alone
         if known.vote != "given":
             if self._waits_for_all:
                 return _waits_for([other])
             if self._contested and not self._complete:
-                return f"{other} has probably had this node reset, and serves; {way_out}"
+                return f"{other} has probably fenced this node and is running the resources; {way_out}"
             if not known.starter_reaches:
-                return f"neither {other} nor an address of ping is reached: this node may be cut off; {way_out}"
+                return f"neither {other} nor any ping address is reachable, so this node may be isolated; {way_out}"
         if now < self.alone_at(max(silent_since, known.reached_since)):
-            return f"{other} is not heard; this node goes on alone when that has lasted for initdead"
+            return f"{other} is unreachable; this node will continue alone when the initdead timeout expires"
         return ""
 
     def alone_at(self, silent_since: Milliseconds) -> Milliseconds:
-        """When a node of two that hears nothing of the other may run resources on its own."""
+        """Return the time at which one of two nodes may run resources without having seen its peer."""
         return Milliseconds(silent_since + self._initdead_ms)
 
     def may_become_alone(self, result: Quorum) -> bool:
-        """Whether time alone can give this view a quorum."""
+        """Return whether this node of a two-node cluster will gain quorum without its peer simply by waiting until
+        `initdead` expires.
+        """
         if self._view is None or self._left_behind:
             return False
         return not result.quorate and result.expected == 2 and result.votes == 1
 
     @property
     def is_left_behind(self) -> bool:
-        """Whether a voter that is alive went on without this node, so that this one has no quorum until they meet."""
+        """Whether a live voting node has dropped this node from its membership.
+
+        This node then has no quorum until both are in the same membership view again.
+        """
         return self._left_behind
 
     def absent_voters(self) -> tuple[str, ...]:
-        """The nodes with a vote that are neither this one nor in the view."""
+        """The other nodes that count towards quorum but are not current members."""
         names = () if self._view is None else self._view.names
         return tuple(name for name in self._nodes if name != self._me and name not in names)
 
@@ -180,5 +204,8 @@ class QuorumCore:
 
 def _waits_for(absent: list[str]) -> str:
     names = ", ".join(absent)
-    way_out = " and ".join(f"stonith_admin --confirm={name}" for name in absent)
-    return f"{names} was not seen since this node started (wait_for_all); if it is off for good: {way_out}"
+    way_out = " and ".join(f"'stonith_admin --confirm={name}'" for name in absent)
+    return (
+        f"waiting for {names}, not seen since this node started (wait_for_all); if you have verified that "
+        f"every missing node is powered off, run {way_out}"
+    )

@@ -1,38 +1,45 @@
-"""What the session core is told, what it asks for, and the segments that travel on the streams."""
+"""The events and effects of the session core, and the segments that it sends over TCP."""
 
 import msgspec
 
 from heartbeat.messages import Delivered, Member, View
-from ipc.note import Note
+from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
-# segments: what travels on a link between two sessions
+# segments sent between two sessions
 
 
 class Resume(msgspec.Struct, frozen=True, tag="r", array_like=True):
-    """First segment on every link, both ways: the last chunk of your stream that I have (0: none)."""
+    """The first segment that each side sends on a new connection.
+
+    It gives the number of the last chunk received so far, or 0, so that the peer can resume from there.
+    """
 
     received: int
 
 
 class Ack(msgspec.Struct, frozen=True, tag="a", array_like=True):
-    """All chunks up to this number arrived; the sender may forget them."""
+    """Acknowledges all chunks up to this sequence number."""
 
     received: int
 
 
 class Chunk(msgspec.Struct, frozen=True, tag="c", array_like=True):
-    """A piece of a message. Numbers start with 1 and have no gaps within the stream of two lives."""
+    """A fragment of a message.
+
+    The fragments that one node sends to another are numbered from 1, and the numbering starts again when either node
+    restarts.
+    """
 
     sequence: int
     view: int
     """The view that the message was sent in."""
     last: bool
-    """The message is complete with this chunk."""
+    """Whether this chunk completes the message."""
     cut: bool
-    """The message ends here unfinished (its view is over): forget what came of it."""
+    """Whether the message was aborted because its view ended. The receiver discards its earlier chunks."""
     ack: int
-    """As in Ack, for the other direction."""
+    """A piggybacked acknowledgement for the opposite direction."""
     data: bytes
 
 
@@ -42,21 +49,24 @@ Segment = Resume | Ack | Chunk
 
 
 class PeerLinkUp(msgspec.Struct, frozen=True, tag=True):
-    """An authenticated stream connection to this life of a peer exists. `link` is never used again for another."""
+    """An authenticated connection to a peer was established. `link` is a connection number that is never reused."""
 
     peer: Member
     link: int
 
 
 class PeerLinkDown(msgspec.Struct, frozen=True, tag=True):
-    """That connection is gone; what was sent on it may or may not have arrived."""
+    """A connection to a peer closed. Data sent on it may or may not have arrived."""
 
     peer: Member
     link: int
 
 
 class SegmentReceived(msgspec.Struct, frozen=True, tag=True):
-    """A segment arrived on a connection, in the order in which it was sent there."""
+    """Event: a segment (a message fragment or a control message) arrived on a TCP connection.
+
+    Segments on one connection arrive in the order in which they were sent.
+    """
 
     peer: Member
     link: int
@@ -64,7 +74,7 @@ class SegmentReceived(msgspec.Struct, frozen=True, tag=True):
 
 
 class SendPayload(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members of view `view`; empty `to`: to every other member."""
+    """Send a payload to the members in `to`, or to all other members if it is empty."""
 
     to: tuple[str, ...]
     view: int
@@ -72,17 +82,23 @@ class SendPayload(msgspec.Struct, frozen=True, tag=True):
 
 
 class MembersChanged(msgspec.Struct, frozen=True, tag=True):
-    """A view was installed here: messages are sent and delivered within it from now on."""
+    """Event: a new cluster membership has taken effect on this node.
+
+    From now on, messages are exchanged only within that membership.
+    """
 
     view: View
 
 
 class MembersLost(msgspec.Struct, frozen=True, tag=True):
-    """This node is in no view any more: nothing is sent or delivered until the next one."""
+    """Event: this node is no longer a cluster member.
+
+    No messages are sent or delivered until it joins a new membership.
+    """
 
 
 class LifeChanged(msgspec.Struct, frozen=True, tag=True):
-    """This node goes on with a new generation: all streams end, their contents are forgotten."""
+    """Event: this node's messaging layer has restarted. All message streams and their queued data are discarded."""
 
     me: Member
 
@@ -95,7 +111,7 @@ SessionEvent = (
 
 
 class SendSegment(msgspec.Struct, frozen=True, tag=True):
-    """Put this segment on this connection."""
+    """A request to send a segment (a message fragment or a control message) on a TCP connection to a peer."""
 
     peer: Member
     link: int
@@ -103,7 +119,10 @@ class SendSegment(msgspec.Struct, frozen=True, tag=True):
 
 
 class CloseLink(msgspec.Struct, frozen=True, tag=True):
-    """Close this connection. No PeerLinkDown is expected for it."""
+    """A request to close a TCP connection to a peer.
+
+    The closure need not be reported back with a `PeerLinkDown` event.
+    """
 
     peer: Member
     link: int
@@ -111,7 +130,10 @@ class CloseLink(msgspec.Struct, frozen=True, tag=True):
 
 
 class StreamBroken(msgspec.Struct, frozen=True, tag=True):
-    """Messages to or from this member were lost: the view can't go on with it (membership suspects it)."""
+    """Reports that messages to or from a member were lost.
+
+    Delivery is guaranteed within a membership, so the nodes must now agree on a new one.
+    """
 
     peer: Member
     reason: str

@@ -1,14 +1,12 @@
-"""Keeps the node's two children alive, tells what became of crmd, and takes the node down in good order (pure core).
+"""The pure core that keeps lrmd and crmd running and shuts the node down cleanly.
 
-Starting: lrmd, then crmd; the node may join once lrmd has said that nothing unknown is active here and crmd is there.
-Respawning: at once; a child that dies for the third time within a minute waits longer and longer.
-Limits for a child (to attach, to come back, to say that it is there) count the chances that it had: `ipc.patience`.
-Stopping, one phase after the other: crmd moves resources away, lrmd stops what is left and exits, the node says
-goodbye and ends. A goodbye tells the peers that nothing runs here, and they act on it without fencing: so it is said
-only after lrmd reported that it is empty. Where that fails the node leaves without one.
-
-Surrendering: as soon as crmd counts as gone, the peers may start elsewhere what runs here. With fencing they fence
-first; without, this node has to stop everything before it says that its crmd is gone.
+- Startup: lrmd starts before crmd. The node may join once both are attached and lrmd knows the state of its resources.
+- Restart: a dead child is restarted immediately, with exponential backoff from the third death within a minute.
+  Timeouts exclude time in which the child could not run (`ipc.pause_aware_timeout`).
+- Shutdown: crmd moves resources away, lrmd stops the rest and exits, and the node announces that it is leaving. Peers
+  then start its resources without fencing it, so the announcement is sent only if lrmd reported that all have stopped.
+- Controller failure: once crmd is reported as gone, peers may start this node's resources. Without fencing, the node
+  must therefore stop them before it reports that.
 """
 
 from dataclasses import dataclass
@@ -35,33 +33,33 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from ipc.note import Level, Note
-from ipc.patience import Patience
+from ipc.log.record import Level, Note
+from ipc.pause_aware_timeout import PauseAwareTimeout
 from ipc.supervision import ProcessName, StopEverything
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 DEATHS_MAX = 3
-"""So many deaths within DEATHS_WINDOW_MS make crmd count as gone, and any child wait before it is started again."""
+"""After this many deaths within DEATHS_WINDOW_MS, restarts are delayed and crmd is reported as gone."""
 
 DEATHS_WINDOW_MS = 60_000
 ATTACH_MS = 20_000
 """A child that runs but does not attach within this time is killed and started again."""
 
 HANG_MS = 10_000
-"""A crmd that has said StillHere and is silent for so long hangs: it is killed, and a new one started."""
+"""A controller that stops sending keepalives for this long is killed and restarted."""
 
 BACKOFF_FIRST_MS = 1000
 BACKOFF_MAX_MS = 30_000
 MOVING_MS_MAX = 20 * 60_000
-"""How long resources may take to be moved away while there is no crmd that sees to it."""
+"""The timeout for moving resources away during a shutdown, which applies only while crmd is not attached."""
 
-EMPTYING_MS_MAX = 20 * 60_000
-"""How long lrmd may take to stop what crmd left."""
+DRAIN_MS_MAX = 20 * 60_000
+"""The timeout for lrmd to stop the remaining resources."""
 
-_EMPTYING_BOUND = f"; after {EMPTYING_MS_MAX // 60_000} min it leaves as a lost node"
+_DRAIN_BOUND = f"; if this takes more than {DRAIN_MS_MAX // 60_000} min, the node exits and is treated as lost"
 SURRENDER_MS_MAX = 60_000
-"""Without fencing: how long lrmd may take to stop everything before the peers are told that crmd is gone."""
+"""Without fencing, how long lrmd may take to stop all resources before crmd is reported as gone."""
 
 _BOUND_TIMER = "supervisor.bound"
 _PHASE_TIMER = "supervisor.phase"
@@ -72,29 +70,29 @@ _MACHINE_TIMER = "supervisor.machine"
 
 
 class NodePhase(Enum):
-    """Where the node is between its start and its end; it only goes forward."""
+    """The node's progress from running to shut down. Phases are never revisited."""
 
     RUNNING = "running"
     MOVING = "moving resources away"
-    EMPTYING = "stopping what is left"
+    EMPTYING = "stopping the remaining resources"
     OVER = "leaving"
 
 
 class ChildState(Enum):
-    """Where a child is."""
+    """The lifecycle state of a child process."""
 
     ABSENT = "not started"
-    """Not there, and not wanted (any more)."""
+    """The process is not running, and no start is pending."""
     STARTING = "starting"
-    """StartProcess was asked for; the shell waits until no process of an earlier life is there."""
+    """A start was requested. The I/O shell waits for any predecessor to exit."""
     WAITING = "waiting to be started again"
-    """It died too often: a timer will ask for StartProcess."""
+    """The restart is delayed, for example after repeated crashes."""
     RUNNING = "running, not attached"
     ATTACHED = "running"
 
 
 class _Child:
-    """What is known of one child. `pid` is 0 unless it is there."""
+    """The supervisor's record of a child process. `pid` is 0 while it is not running."""
 
     def __init__(self, name: ProcessName) -> None:
         self.name: ProcessName = name
@@ -103,7 +101,7 @@ class _Child:
         self.deaths: list[Milliseconds] = []
         self.timer = f"supervisor.{name}"
         self.starved_ms = 0
-        """How long this process has waited for a processor, as the shell said last."""
+        """The last reported total time that the process has waited for a CPU."""
 
     @property
     def alive(self) -> bool:
@@ -112,16 +110,16 @@ class _Child:
 
 @dataclass(slots=True)
 class _Limit:
-    """Something that a child has to do in time."""
+    """A running timeout for a child process."""
 
     child: _Child
-    patience: Patience
+    patience: PauseAwareTimeout
     starved_ms: int
-    """The child's at the last step."""
+    """The child's total CPU wait time at the last timer step."""
 
 
 class Supervisor:
-    """Owns the children's and the node's phases."""
+    """The state machine for the child processes and the node's shutdown."""
 
     def __init__(self, crmd_restart_bound_ms: int = 5000) -> None:
         self._crmd_restart_bound_ms = crmd_restart_bound_ms
@@ -135,53 +133,58 @@ class Supervisor:
         self._stop_reason = ""
         self._machine_goes_down = False
         self.left_running: tuple[str, ...] = ()
-        """What lrmd is to leave alone when the node stops."""
+        """The resources that lrmd must leave running when the node stops."""
         self._waits = ""
-        """What crmd waits for while it moves resources away."""
+        """The controller's explanation of why the shutdown is waiting."""
         self._surrender_reason = ""
-        """While not empty, lrmd stops everything because crmd is gone and nothing fences."""
+        """The reason why lrmd is draining the node after crmd failed without fencing, or an empty string."""
         self._fencing = True
         self._accompanied = False
         self._limits: dict[str, _Limit] = {}
-        """By timer: the last one that was set."""
+        """The most recent timeout for each timer name."""
 
     @property
     def phase(self) -> NodePhase:
-        """Where the node is between its start and its end."""
+        """The node's current shutdown phase."""
         return self._phase
 
     @property
     def controller(self) -> PeerState:
-        """What the peers should know of this node's crmd."""
+        """The controller state to advertise to the peers."""
         if self._controller == "gone" and not self._fencing and not self._accompanied:
-            # Alone it keeps what it runs, and who comes acts on what he heard before the view.
+            # A lone node keeps its resources running. A joining peer acts on the state that it received before the
+            # view, so that state must not be "gone".
             return "emptying"
         return self._controller
 
     @property
     def fencing(self) -> bool:
-        """Whether the cluster fences, as far as crmd said."""
+        """Whether fencing is enabled, as last reported by the controller."""
         return self._fencing
 
     @property
     def ready(self) -> bool:
-        """Whether the node may ask to be in a view.
+        """Whether the node may be a cluster member.
 
-        The first time this needs an executor that is empty or settled, and a controller. Later deaths of the two
-        leave the node in the cluster, and so does stopping, until all is stopped.
+        To become ready, it needs a connected controller and a report from the executor. The report must say either that
+        no resource is active, or that all resources left from an earlier run are known and will be probed. The node
+        then stays ready until its shutdown is complete, even if the controller or executor crashes.
         """
         return self._was_ready and self._phase is not NodePhase.OVER
 
     @property
     def processes(self) -> tuple[tuple[str, str], ...]:
-        """Name and state of each child, for `heartbeat status`; first the node itself, when it is stopping."""
+        """The name and state of each child for `heartbeat status`, preceded by the node's phase during a shutdown."""
         phase = self._phase
-        following = {NodePhase.MOVING: f": {self._waits}" if self._waits else "", NodePhase.EMPTYING: _EMPTYING_BOUND}
+        following = {NodePhase.MOVING: f": {self._waits}" if self._waits else "", NodePhase.EMPTYING: _DRAIN_BOUND}
         stopping = (("node", phase.value + following.get(phase, "")),) if phase is not NodePhase.RUNNING else ()
         return (*stopping, *((child.name, _describe(child)) for child in (self._lrmd, self._crmd)))
 
     def handle(self, event: SupervisorEvent, now: Milliseconds) -> list[SupervisorEffect]:
-        """Take one event; the effects are to be performed in order."""
+        """Update the supervisor's state for one event.
+
+        Return the requests (effects) that the caller must carry out, in order.
+        """
         effects: list[SupervisorEffect] = []
         match event:
             case Begin():
@@ -214,7 +217,9 @@ class Supervisor:
             case CompanyChanged(accompanied):
                 self._accompanied = accompanied
                 if self._controller == "gone" and self._was_ready:
-                    self._surrender("crmd is gone while other nodes may take over", now, effects)
+                    self._drain_without_controller(
+                        "crmd is not running, and other nodes may take over the resources", now, effects
+                    )
             case TimerFired(timer):
                 self._timer(timer, now, effects)
         self._notice_readiness()
@@ -228,7 +233,7 @@ class Supervisor:
         if executor and self._crmd.state is ChildState.ATTACHED:
             self._was_ready = True
 
-    # the life of a child
+    # child lifecycle
 
     def _start(self, child: _Child, effects: list[SupervisorEffect]) -> None:
         child.state = ChildState.STARTING
@@ -237,7 +242,7 @@ class Supervisor:
 
     def _started(self, child: _Child, pid: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if child.alive:
-            return  # one of an earlier life attached meanwhile; the new one finds the lock held and exits
+            return  # a surviving child attached meanwhile; the new one finds the lock held and exits
         child.state, child.pid = ChildState.RUNNING, pid
         effects.append(self._limit(child.timer, child, ATTACH_MS, now))
         effects.append(_note("info", "process.started", f"{child.name} is started", child))
@@ -248,7 +253,7 @@ class Supervisor:
         effects.append(_note("info", "process.attached", f"{child.name} is attached", child))
         if child is self._crmd:
             if self._surrender_reason:
-                text = "crmd came back while everything is being stopped; it is started again afterwards"
+                text = "crmd reconnected while all resources are being stopped; it will be restarted afterwards"
                 effects.append(_note("notice", "process.too_late", text, child))
                 effects.append(KillProcess(child.name, pid))
                 return
@@ -257,14 +262,14 @@ class Supervisor:
             if self._phase is NodePhase.MOVING:
                 effects.append(ToController(StopRequested(self._stop_reason)))
             return
-        self._executor_empty = self._executor_settled = False  # what an earlier lrmd said no longer counts
+        self._executor_empty = self._executor_settled = False  # discard the previous lrmd's report
         if self._phase is NodePhase.EMPTYING:
             effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
         elif self._surrender_reason:
             effects.append(TellExecutor(StopEverything(self._surrender_reason)))
 
     def _detached(self, child: _Child, pid: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """The connection ended. Usually the process did too, which the shell tells next; else it may come back."""
+        """Handle a child's disconnection. Usually its exit is reported next, but it may also reconnect."""
         if pid != child.pid or child.state is not ChildState.ATTACHED:
             return
         child.state = ChildState.RUNNING
@@ -288,7 +293,7 @@ class Supervisor:
             return
         if child is self._lrmd and self._surrender_reason and self._executor_empty:
             self._start(child, effects)
-            self._surrendered(effects)
+            self._finish_controller_drain(effects)
             return
         child.deaths = [*_recent(child.deaths, now), now]
         fields: dict[str, str | int | bool] = {"process": child.name, "pid": pid}
@@ -297,7 +302,7 @@ class Supervisor:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)
         elif self._phase is NodePhase.EMPTYING and len(child.deaths) >= DEATHS_MAX:
-            self._leave_without_goodbye(f"lrmd died {len(child.deaths)} times while it stopped resources", effects)
+            self._exit_uncleanly(f"lrmd died {len(child.deaths)} times while stopping resources", effects)
         if child is self._lrmd or self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
             self._respawn(child, now, effects)
 
@@ -318,7 +323,7 @@ class Supervisor:
             return
         delay = min(BACKOFF_FIRST_MS << min(excess, 10), BACKOFF_MAX_MS)
         child.state = ChildState.WAITING
-        text = f"{child.name} died {len(child.deaths)} times within a minute; it is started again in {delay} ms"
+        text = f"{child.name} died {len(child.deaths)} times within a minute; restarting it in {delay} ms"
         effects.append(_note("error", "process.backoff", text, child))
         effects.append(SetTimer(child.timer, Milliseconds(now + delay)))
 
@@ -326,12 +331,12 @@ class Supervisor:
         if child.state is ChildState.WAITING and not (child is self._crmd and self._surrender_reason):
             self._start(child, effects)
         elif child.state is ChildState.RUNNING:
-            text = f"{child.name} runs but is not attached; it is killed and started again"
+            text = f"{child.name} is running but has not connected to heartbeat; killing and restarting it"
             effects.append(_note("error", "process.unattached", text, child))
             effects.append(KillProcess(child.name, child.pid))
             effects.append(self._limit(child.timer, child, ATTACH_MS, now))
 
-    # what the peers know of crmd
+    # the controller state that peers see
 
     def _controller_down(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if len(_recent(self._crmd.deaths, now)) >= DEATHS_MAX:
@@ -348,30 +353,34 @@ class Supervisor:
         effects.append(CancelTimer(_BOUND_TIMER))
         self._controller = "gone"
         if self._phase is NodePhase.MOVING:
-            self._empty(now, effects)
-        self._surrender("crmd is gone and nothing fences this node", now, effects)
+            self._drain(now, effects)
+        self._drain_without_controller("crmd has failed and fencing is disabled", now, effects)
 
-    def _surrender(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """Where nothing fences, the peers start what runs here once they hear `gone`: so it is stopped before that.
+    def _drain_without_controller(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
+        """Stop all local resources after the controller has failed, if fencing is disabled.
 
-        A node that is alone goes on as it is: nobody would take over, and crmd may come back.
+        They must stop before the peers learn that the controller is gone, because the peers then start them. A lone
+        node keeps its resources, since no peer can take over and the controller may recover.
         """
         if self._fencing or self._phase is NodePhase.OVER or self._surrender_reason:
             return
         if self._phase is NodePhase.EMPTYING:
-            self._controller = "emptying"  # until it leaves, or its time to stop is over
+            self._controller = "emptying"  # until the node leaves or the stop times out
             return
         if not self._accompanied:
             return
         self._controller = "emptying"
         self._surrender_reason = reason
-        effects.append(_note("error", "node.surrender", f"Everything here is stopped: {reason}", self._crmd))
+        effects.append(_note("error", "node.surrender", f"Stopping all resources on this node: {reason}", self._crmd))
         effects.append(SetTimer(_SURRENDER_TIMER, Milliseconds(now + SURRENDER_MS_MAX)))
         if self._lrmd.state is ChildState.ATTACHED:
             effects.append(TellExecutor(StopEverything(reason)))
 
-    def _surrendered(self, effects: list[SupervisorEffect]) -> None:
-        """The peers may take over, and crmd begins anew."""
+    def _finish_controller_drain(self, effects: list[SupervisorEffect]) -> None:
+        """Finish recovering from a controller failure, now that the local resources have stopped.
+
+        Tell the peers that the controller is down, so that they take over, and restart the controller.
+        """
         self._surrender_reason = ""
         self._controller = "gone"
         effects.append(CancelTimer(_SURRENDER_TIMER))
@@ -385,18 +394,21 @@ class Supervisor:
         if self._phase is not NodePhase.RUNNING:
             return
         self._stop_reason = reason
-        effects.append(Note("notice", "node.stopping", f"This node stops: {reason}"))
+        effects.append(Note("notice", "node.stopping", f"Stopping this node: {reason}"))
         if self._controller in ("gone", "emptying"):
-            self._surrender_reason = ""  # what lrmd has begun is now a part of leaving
+            self._surrender_reason = ""  # the drain in progress becomes part of the shutdown
             effects.append(CancelTimer(_SURRENDER_TIMER))
-            self._empty(now, effects)
+            self._drain(now, effects)
             return
         self._enter(NodePhase.MOVING, MOVING_MS_MAX, now, effects)
         if self._crmd.state is ChildState.ATTACHED:
             effects.append(ToController(StopRequested(reason)))
 
     def _end_within(self, within_ms: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """A machine that goes down waits for no bound of the cluster's: the last fifth of its time is lrmd's."""
+        """Set deadlines so that the node stops within `within_ms` during a system shutdown.
+
+        The last fifth of that time is reserved for lrmd to stop any remaining resources.
+        """
         if within_ms and not self._machine_goes_down:
             self._machine_goes_down = True
             effects.append(SetTimer(_LAST_CALL_TIMER, Milliseconds(now + within_ms * 4 // 5)))
@@ -404,17 +416,20 @@ class Supervisor:
 
     def _controller_ready(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if self._phase is NodePhase.RUNNING:
-            self._stop_reason = "the controller asks for it"
+            self._stop_reason = "requested by the controller"
         if self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
-            self._empty(now, effects)
+            self._drain(now, effects)
 
-    def _empty(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        self._enter(NodePhase.EMPTYING, EMPTYING_MS_MAX, now, effects)
+    def _drain(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
+        self._enter(NodePhase.EMPTYING, DRAIN_MS_MAX, now, effects)
         if self._lrmd.state is ChildState.ATTACHED:
             effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
 
     def _leave(self, child: _Child, effects: list[SupervisorEffect]) -> None:
-        """The safety of a goodbye: lrmd reported that it is empty, and has exited since, so nothing can start."""
+        """Tell the peers that this node is leaving cleanly and needs no fencing.
+
+        This is safe because lrmd reported no active resources and has since exited.
+        """
         if self._phase is NodePhase.OVER:
             return
         assert child is self._lrmd
@@ -422,10 +437,10 @@ class Supervisor:
         effects.append(CancelTimer(_PHASE_TIMER))
         effects.append(SayGoodbye(self._stop_reason))
 
-    def _leave_without_goodbye(self, reason: str, effects: list[SupervisorEffect]) -> None:
-        """Something may still be active here: the peers must take this node for lost, and fence it if they fence."""
+    def _exit_uncleanly(self, reason: str, effects: list[SupervisorEffect]) -> None:
+        """Exit without a leave announcement, so that peers treat this node as lost. Resources may still be active."""
         self._phase = NodePhase.OVER
-        text = f"This node leaves without a goodbye, so that the others treat it as lost: {reason}"
+        text = f"Cannot leave the cluster cleanly, so the other nodes will treat this node as lost: {reason}"
         effects.append(Note("critical", "node.failed_stop", text))
         effects.append(EndHeartbeat(1, reason))
 
@@ -437,12 +452,16 @@ class Supervisor:
     # timers
 
     def _limit(self, timer: str, child: _Child, limit_ms: int, now: Milliseconds) -> SetTimer:
-        patience = Patience(timer, limit_ms, now)
+        patience = PauseAwareTimeout(timer, limit_ms, now)
         self._limits[timer] = _Limit(child, patience, child.starved_ms)
         return patience.step(now)
 
     def _next_step(self, timer: str, now: Milliseconds) -> SetTimer | None:
-        """None where this timer is no limit for a child, or the limit is used up."""
+        """Continue counting down a child process's timeout, which runs as a series of shorter timers.
+
+        Given the timer that just fired, return the next one to set. Return None if the timeout is used up, or if
+        `timer` is not part of such a series.
+        """
         limit = self._limits.get(timer)
         if limit is None:
             return None
@@ -457,32 +476,35 @@ class Supervisor:
         elif name == self._crmd.timer:
             self._child_timer(self._crmd, now, effects)
         elif name == _BOUND_TIMER and self._controller == "restarting":
-            text = f"crmd did not come back within {self._crmd_restart_bound_ms} ms; the others count it as gone"
+            text = (
+                f"crmd did not restart within {self._crmd_restart_bound_ms} ms; the other nodes will treat it as failed"
+            )
             effects.append(_note("error", "process.gone", text, self._crmd))
             self._controller_gone(now, effects)
         elif name == _SURRENDER_TIMER and self._surrender_reason:
-            text = f"Not everything was stopped within {SURRENDER_MS_MAX} ms; the others may start it all the same"
+            text = f"Some resources did not stop within {SURRENDER_MS_MAX} ms; the other nodes may start them anyway"
             effects.append(Note("critical", "node.surrender_failed", text))
-            self._surrendered(effects)
+            self._finish_controller_drain(effects)
         elif name == _SILENCE_TIMER and self._crmd.alive:
-            text = f"crmd has not turned for {HANG_MS} ms: it is killed and started again"
+            text = f"crmd has not responded for {HANG_MS} ms; killing and restarting it"
             effects.append(_note("error", "process.hangs", text, self._crmd))
             effects.append(KillProcess(self._crmd.name, self._crmd.pid))
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING and self._crmd.state is ChildState.ATTACHED:
-            # It has its own bound (shutdown-escalation) and knows what is to be left alone; one that hangs is killed.
+            # crmd has its own timeout (shutdown-escalation) and knows which resources to leave running. If it hangs, it
+            # is killed.
             effects.append(SetTimer(_PHASE_TIMER, Milliseconds(now + MOVING_MS_MAX)))
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING:
-            text = "crmd did not move the resources away in time; lrmd stops them"
+            text = "crmd did not move the resources away in time; stopping them locally"
             effects.append(Note("error", "node.moving_timeout", text))
-            self._empty(now, effects)
+            self._drain(now, effects)
         elif name == _PHASE_TIMER and self._phase is NodePhase.EMPTYING:
-            self._leave_without_goodbye("lrmd did not stop all resources in time", effects)
+            self._exit_uncleanly("lrmd did not stop all resources in time", effects)
         elif name == _LAST_CALL_TIMER and self._phase is NodePhase.MOVING:
-            text = "The machine goes down before the resources have moved away; lrmd stops them"
+            text = "The machine is shutting down before its resources have moved away; stopping them locally"
             effects.append(Note("error", "node.moving_timeout", text))
-            self._empty(now, effects)
+            self._drain(now, effects)
         elif name == _MACHINE_TIMER and self._phase is not NodePhase.OVER:
-            self._leave_without_goodbye("the machine goes down, and not all resources are stopped", effects)
+            self._exit_uncleanly("the machine is shutting down, and some resources have not stopped", effects)
 
 
 def _describe(child: _Child) -> str:

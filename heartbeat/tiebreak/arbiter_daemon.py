@@ -1,6 +1,6 @@
-"""The arbiter's process: `heartbeat arbiter` on a third machine. One socket, one small file, and the core.
+"""The arbiter daemon, which `heartbeat arbiter` runs on a third machine.
 
-It needs authkeys and nothing else of a node, and starts no other process.
+It uses one UDP socket and one state file, needs no configuration except authkeys, and starts no other process.
 """
 
 import os
@@ -12,26 +12,26 @@ from typing import TextIO
 
 import msgspec
 
-from heartbeat.addresses import is_link_local, plain, with_port
 from heartbeat.config.authkeys import AuthKeys, read_authkeys
 from heartbeat.config.links import UDP_PORT_DEFAULT
-from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
+from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
+from heartbeat.ip_addresses import canonical_address, is_link_local, with_port
 from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
 from heartbeat.network.interfaces import family_of, socket_address
-from heartbeat.network.refusals import Refusals
-from heartbeat.realtime import boot_clock
+from heartbeat.network.rejected_packets import Refusals
+from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
-from ipc.decoding import from_json, msgpack_decoder
-from ipc.directories import NodeDirectories
-from ipc.note import Note, render
-from ipc.problems import render as render_problem
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note, render
+from ipc.text.config_file_errors import render as render_problem
+from ipc.transport.safe_decoding import from_json, msgpack_decoder
 
 FAILED, NOT_CONFIGURED = 1, 6
 _BYTES_MAX = 65_536
 _PKTINFO_BYTES = 20
-"""An IPv6 address and the number of an interface."""
+"""The size of struct in6_pktinfo: an IPv6 address and an interface index."""
 _FILE = "arbiter.state"
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -39,26 +39,29 @@ _decode = msgpack_decoder(Ask)
 
 
 class ArbiterState(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What must survive a power cut, as JSON."""
+    """The arbiter's durable state, stored as JSON."""
 
     generation: int
-    """Of this arbiter: it grows with each start."""
+    """A counter that increases each time the arbiter starts."""
     votes: dict[str, CastingVote] = {}
 
 
-def read_kept(path: Path) -> ArbiterState:
-    """What is on the disk. Raises OSError, or ValueError with what is wrong."""
+def read_arbiter_state(path: Path) -> ArbiterState:
+    """Read the arbiter's state file, or return an initial state if there is none. Raises OSError or ValueError."""
     try:
         return from_json(path.read_bytes(), ArbiterState)
     except FileNotFoundError:
         return ArbiterState(int(time.time()))
     except msgspec.MsgspecError as error:
-        text = f"{path}: {error}; expected what an arbiter wrote. Remove the file while both nodes hear each other"
+        text = (
+            f"{path}: the state file is corrupt ({error}). Remove the file, but only while both nodes are "
+            "online and can reach each other"
+        )
         raise ValueError(text) from error
 
 
-def write_kept(path: Path, kept: ArbiterState) -> None:
-    """When this returns, it is there. Raises OSError."""
+def write_arbiter_state(path: Path, kept: ArbiterState) -> None:
+    """Replace the arbiter's state file atomically and durably. Raises OSError."""
     new = path.with_suffix(".new")
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb") as file:
         file.write(msgspec.json.encode(kept))
@@ -72,15 +75,18 @@ def write_kept(path: Path, kept: ArbiterState) -> None:
         os.close(directory)
 
 
-class Served:
-    """Questions come, answers go; a vote is on the disk before anybody hears of it."""
+class ArbiterServer:
+    """Answers the nodes' requests, writing each vote to disk before replying."""
 
     def __init__(self, name: str, path: Path, keys: AuthKeys, log: TextIO) -> None:
-        """Raises OSError or ValueError when what is on the disk can't be used."""
-        kept = read_kept(path)
+        """Create the arbiter server from its state file, and increment the start counter (generation) stored there.
+
+        Raises OSError or ValueError if the file is unusable.
+        """
+        kept = read_arbiter_state(path)
         self._path = path
         self._kept = ArbiterState(kept.generation + 1, kept.votes)
-        write_kept(path, self._kept)
+        write_arbiter_state(path, self._kept)
         self._me = Member(name, self._kept.generation)
         self._arbiter = Arbiter(self._me, kept.votes, boot_clock())
         self._refusals = Refusals()
@@ -88,45 +94,52 @@ class Served:
         self._opener = DatagramOpener(keys)
         self._sealer = DatagramSealer(keys, self._me, os.urandom(SALT_BYTES))
 
-    def take_keys(self, keys: AuthKeys) -> None:
-        """Open and seal with these from now on."""
-        self._opener.take(keys)
+    def set_keys(self, keys: AuthKeys) -> None:
+        """Switch to new authentication keys."""
+        self._opener.set_keys(keys)
         self._sealer.use(keys.active)
 
     def note(self, note: Note) -> None:
-        """Tell people."""
+        """Write a log record."""
         self._log.write(render(note) + "\n")
         self._log.flush()
 
     def answer(self, data: bytes, source: str) -> bytes | None:
-        """What to send back; None: nothing. Raises OSError when a vote can't be written: then nobody is told."""
+        """Return the reply to a datagram, or None. If the vote cannot be saved, raise OSError without replying."""
         try:
             opened = self._opener.open(data, "arbiter")
             ask = _decode(opened.payload)
             if ask.sender != opened.sender:
-                raise DatagramRefused(f"{opened.sender.name} speaks for {ask.sender.name}")
+                raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {ask.sender.name}")
         except (DatagramRefused, msgspec.MsgspecError) as error:
             note = self._refusals.count(source, str(error), boot_clock())
             if note is not None:
                 self.note(note)
             return None
-        answer = self._arbiter.asked(ask, boot_clock())
+        answer = self._arbiter.handle_request(ask, boot_clock())
         if self._arbiter.votes != self._kept.votes:
             before, self._kept = self._kept, ArbiterState(self._me.generation, dict(self._arbiter.votes))
-            write_kept(self._path, self._kept)
-            self._tell(before)
+            write_arbiter_state(self._path, self._kept)
+            self._log_vote_changes(before)
         return None if answer is None else self._sealer.seal(_encode(answer))
 
-    def _tell(self, before: ArbiterState) -> None:
+    def _log_vote_changes(self, before: ArbiterState) -> None:
         for pair, vote in self._kept.votes.items():
             if vote.holder == before.votes.get(pair, CastingVote()).holder:
                 continue
-            text = f"{vote.holder} has the vote of {pair}" if vote.holder else f"Both of {pair} are together again"
+            text = (
+                f"Granted the vote to {vote.holder} (cluster nodes: {pair})"
+                if vote.holder
+                else (
+                    "The arbiter's vote is no longer assigned to either node because the nodes have "
+                    f"reconnected (cluster nodes: {pair})"
+                )
+            )
             self.note(Note("notice", "arbiter.vote", text, {"holder": vote.holder}))
 
 
 def main(arguments: list[str]) -> int:
-    """Serve until a signal ends it."""
+    """Run the arbiter until it is killed. Return an exit code on failure."""
     options = dict(zip(arguments[::2], arguments[1::2], strict=False))
     directories = NodeDirectories.from_environment()
     name = options.get("--node") or os.uname().nodename
@@ -140,8 +153,8 @@ def main(arguments: list[str]) -> int:
     try:
         lock = take_lock(directories.run / "arbiter.lock")
         if lock is None:
-            raise ValueError(f"an arbiter runs already with the run directory {directories.run}")
-        served = Served(name, directories.state / _FILE, read.keys, sys.stderr)
+            raise ValueError(f"another arbiter is already using the run directory {directories.run}")
+        served = ArbiterServer(name, directories.state / _FILE, read.keys, sys.stderr)
         sock = _listen(address, port)
     except (OSError, ValueError) as error:
         sys.stderr.write(f"heartbeat arbiter: {error}\n")
@@ -152,7 +165,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _listen(address: str, port: int) -> socket.socket:
-    """Without an address: at all that the machine has, of both families. Raises OSError."""
+    """Bind a UDP socket to `address`, or to all IPv4 and IPv6 addresses if it is empty. Raises OSError."""
     if address or not socket.has_dualstack_ipv6():
         sock = socket.socket(family_of(address), socket.SOCK_DGRAM)
         sock.bind(socket_address(address, port))
@@ -164,21 +177,28 @@ def _listen(address: str, port: int) -> socket.socket:
     return sock
 
 
-def _from_where_asked(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
-    """A node takes answers from the address that it asks alone, and a machine may have many. The way is the routing
-    table's to choose, unless the address is link-local."""
+def _reply_source(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
+    """Return the `sendmsg` ancillary data that makes a UDP reply come from the address to which the request was sent.
+
+    Nodes reject replies from any other address. The outgoing interface is left to the routing table, unless the address
+    is link-local.
+    """
     return [
         (level, kind, data if is_link_local(socket.inet_ntop(socket.AF_INET6, data[:16])) else data[:16] + bytes(4))
         for level, kind, data in came
     ]
 
 
-def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
-    """A vote that can't be written ends the process: what its core believes is not on the disk."""
+def _serve(served: ArbiterServer, sock: socket.socket, keys_path: Path) -> None:
+    """Run the arbiter's request loop.
+
+    The loop ends only if a vote cannot be written to disk. The process must then exit, because its state in memory no
+    longer matches the saved state.
+    """
     read_at = keys_path.stat().st_mtime_ns
     while True:
         data, came, _, source = sock.recvmsg(_BYTES_MAX, socket.CMSG_SPACE(_PKTINFO_BYTES))
-        sender = plain(source[0])
+        sender = canonical_address(source[0])
         try:
             changed_at = keys_path.stat().st_mtime_ns
         except OSError:
@@ -187,17 +207,19 @@ def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
             read_at = changed_at
             keys = read_authkeys(keys_path).keys
             if keys is not None:
-                served.take_keys(keys)
+                served.set_keys(keys)
         try:
             answer = served.answer(data, with_port(sender, source[1]))
         except OSError as error:
-            served.note(Note("critical", "arbiter.disk", f"The vote can't be written: {error}"))
+            served.note(
+                Note("critical", "arbiter.disk", f"Exiting because the arbiter's vote cannot be saved: {error}")
+            )
             return
         if answer is not None:
             try:
-                sock.sendmsg([answer], _from_where_asked(came), 0, source)
+                sock.sendmsg([answer], _reply_source(came), 0, source)
             except OSError as error:
-                served.note(Note("warning", "arbiter.unsent", f"{sender} can't be answered: {error.strerror}"))
+                served.note(Note("warning", "arbiter.unsent", f"Cannot reply to {sender}: {error.strerror}"))
 
 
 if __name__ == "__main__":

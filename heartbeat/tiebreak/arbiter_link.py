@@ -1,4 +1,4 @@
-"""A node's way to the arbiter: a socket of its own, beside the links of ha.cf."""
+"""The UDP socket with which a node contacts the arbiter, separate from the cluster links."""
 
 import asyncio
 import contextlib
@@ -7,15 +7,15 @@ from collections.abc import Callable
 
 import msgspec
 
-from heartbeat.addresses import is_ipv6, with_port, without_zone
 from heartbeat.config.authkeys import AuthKeys
-from heartbeat.config.links import ArbiterPlace
-from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused
+from heartbeat.config.links import ArbiterAddress
+from heartbeat.crypto.datagram_auth import DatagramOpener, DatagramRefused
+from heartbeat.ip_addresses import is_ipv6, with_port, without_zone
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.links import LinkError, resolve
 from heartbeat.tiebreak.messages import ArbiterAnswer
-from ipc.decoding import msgpack_decoder
-from ipc.note import Note
+from ipc.log.record import Note
+from ipc.transport.safe_decoding import msgpack_decoder
 
 _BYTES_MAX = 65_536
 _AT_ONCE = 16
@@ -24,17 +24,20 @@ _decode = msgpack_decoder(ArbiterAnswer)
 
 
 class ArbiterLink:
-    """Sends questions, takes answers from that address alone."""
+    """Sends requests to the arbiter, and accepts replies only from its address."""
 
     def __init__(
         self,
-        place: ArbiterPlace | None,
+        place: ArbiterAddress | None,
         keys: AuthKeys,
         bind: str | None,
         note: Callable[[Note], None],
         refused: Callable[[str, str], None],
     ) -> None:
-        """Without a place nothing is ever sent."""
+        """Open a UDP socket for requests to the arbiter at `place`.
+
+        If `place` is None, no arbiter is configured and nothing is sent.
+        """
         self._opener = DatagramOpener(keys)
         self._refused = refused
         self._socket: socket.socket | None = None
@@ -46,21 +49,21 @@ class ArbiterLink:
             self._socket = socket.socket(family_of(self._address), socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
             self._socket.bind(socket_address(bind, 0) if bind and is_ipv6(bind) == is_ipv6(self._address) else ("", 0))
         except (LinkError, OSError) as error:
-            note(Note("error", "arbiter.unreachable", f"The arbiter {place.name} is not asked: {error}"))
+            note(Note("error", "arbiter.unreachable", f"Cannot use the arbiter {place.name}: {error}"))
             self.close()
 
     def begin(self, give: Callable[[ArbiterAnswer], None]) -> None:
-        """Listen from now on."""
+        """Start passing the arbiter's replies to `give`."""
         self._give = give
         if self._socket is not None:
             asyncio.get_running_loop().add_reader(self._socket.fileno(), self._receive)
 
-    def take(self, keys: AuthKeys) -> None:
-        """authkeys changed."""
-        self._opener.take(keys)
+    def set_keys(self, keys: AuthKeys) -> None:
+        """Switch to new authentication keys."""
+        self._opener.set_keys(keys)
 
     def send(self, question: bytes | None) -> None:
-        """Send a sealed question; what can't be sent is a question without an answer."""
+        """Send an authenticated request. A send error is treated like a lost packet."""
         if self._socket is not None and question is not None:
             with contextlib.suppress(OSError):
                 self._socket.sendto(question, socket_address(self._address, self._port))
@@ -86,7 +89,7 @@ class ArbiterLink:
     def close(self) -> None:
         """Close the socket."""
         if self._socket is not None:
-            with contextlib.suppress(RuntimeError):  # it was never begun
+            with contextlib.suppress(RuntimeError):  # no event loop is running yet
                 asyncio.get_running_loop().remove_reader(self._socket.fileno())
             self._socket.close()
             self._socket = None

@@ -1,14 +1,15 @@
-"""View agreement: which view this node wants, which proposals it agrees with, and the view that it is in.
+"""The membership core, which decides when to propose a view and which proposals to accept.
 
-The rules (docs/design/nodes-and-views.md says why they are safe):
+docs/design/membership.md explains why these rules are safe:
 
-- Two lives are connected when each says that it hears the other. A view is a clique of these (`clique`).
-- A node wants another view when a member is lost, leaves, went elsewhere, did not install the view within deadtime, or
-  does not hear another member; or when a larger clique contains the whole view. Nothing else counts.
-- The first of the clique proposes, with a number above all that it heard of. All members must vote (`agreement`).
-- A member votes if the number is above all that it voted for, it hears every member, the proposal is right about the
-  view that it comes from, and no other round is open.
-- When a member is missing and nothing is agreed on within deadtime, a node leaves its view.
+- A view is a set of incarnations that all receive each other's heartbeats (`heartbeat.views.member_selection`).
+- A node seeks a new view only if a larger clique contains the current view, or if a member is lost, leaves, joins
+  another view, fails to install the view within deadtime, or loses contact with another member.
+- The first node of the clique proposes a number above all that it has seen. Every member must vote
+  (`membership_agreement`).
+- A node votes if the number exceeds all its earlier votes, it receives heartbeats from every member, the proposal
+  states its previous view correctly, and no other round is open.
+- If a member is missing and no new view is agreed within deadtime, the node leaves its view.
 """
 
 import msgspec
@@ -27,26 +28,26 @@ from heartbeat.packets import (
     Withdraw,
     view_id,
 )
-from heartbeat.timing import Timing
-from heartbeat.views.agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
-from heartbeat.views.clique import Candidate, choose, is_clique
-from heartbeat.views.detector import Detector
-from heartbeat.views.durable_promises import DurablePromises
-from heartbeat.views.view_change import Installed, note_installed, succeed
-from ipc.note import Note
+from heartbeat.protocol_timeouts import Timing
+from heartbeat.views.durable_state import DurableStateTracker
+from heartbeat.views.failure_detector import Detector
+from heartbeat.views.member_selection import Candidate, choose, is_clique
+from heartbeat.views.membership_agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
+from heartbeat.views.membership_change import Installed, compare_views, note_installed
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
-from ipc.units import Milliseconds
 
 TRY_TIMER = "membership.try"
 BOUND_TIMER = "membership.bound"
 INITDEAD_TIMER = "membership.initdead"
 SETTLE_TIMER = "membership.settle"
 CONFIRM_TIMER = "membership.confirm"
-LOOK_TIMER = "membership.look"
+EVALUATE_TIMER = "membership.look"
 
 
 class Dropped(msgspec.Struct, frozen=True):
-    """This node is in no view any more."""
+    """Reports that this node has dropped out of its cluster membership without joining a new one."""
 
     reason: str
 
@@ -54,13 +55,18 @@ class Dropped(msgspec.Struct, frozen=True):
 MembershipEffect = SendDatagram | Persist | SetTimer | CancelTimer | Note | Installed | Dropped
 
 _Signature = tuple[tuple[Member, ...], tuple[int, ...]]
-"""The members of a wanted view, sorted by name, and the view that each comes from."""
+"""The sorted members of a desired view, and the number of each member's current view."""
 
 
 class Membership:
-    """One life of this node in the cluster. Invariant: this node is a member of `view`, and its number only grows."""
+    """Runs the membership protocol for one run of this node.
 
-    def __init__(self, me: Member, timing: Timing, promises: DurablePromises, detector: Detector, voted: int) -> None:
+    `view` is the current membership. It always includes this node, and each new one has a higher sequence number.
+    """
+
+    def __init__(
+        self, me: Member, timing: Timing, promises: DurableStateTracker, detector: Detector, voted: int
+    ) -> None:
         self._me = me
         self._timing = timing
         self._detector = detector
@@ -77,55 +83,61 @@ class Membership:
         self._confirmed_by = Milliseconds(0)
         self._wanted: _Signature | None = None
         self._tears = False
-        """The wanted view takes some members of another view and not all."""
+        """Whether the desired view would split another view."""
         self._rank = 0
         self._missed: tuple[str, ...] = ()
-        """Who did not answer in the last round that ended for want of answers."""
+        """The nodes that did not reply in the last round that timed out."""
         self._try_at = Milliseconds(0)
         self._grows_at = Milliseconds(0)
-        """Before then an intact view is not given up for a larger one."""
+        """The earliest time at which an intact view may be replaced by a larger one."""
         self._looked_at = Milliseconds(0)
         self._news_at: Milliseconds | None = None
-        """When the first news came that wait for the next look."""
+        """The arrival time of the oldest update that has not been evaluated yet."""
 
     @property
     def view(self) -> View | None:
-        """The installed view, None outside any."""
+        """The cluster membership currently in effect, or None if this node is not a member."""
         return self._view
 
     @property
     def installed(self) -> int:
-        """The highest view number that this life installed."""
+        """The sequence number of the latest membership that has taken effect during this run of the node."""
         return self._installed
 
     @property
     def voted(self) -> int:
-        """The highest view number that this node voted for."""
+        """The highest sequence number of any membership proposal that this node has voted for."""
         return self._agreement.voted
 
     @property
     def others(self) -> int:
-        """How many a first view waits for."""
+        """The number of peers that this node waits for at startup before it forms its first membership view."""
         return len(self._expected) - 1
 
     @property
     def is_agreeing(self) -> bool:
-        """Whether this node counts votes, or its view has to be replaced."""
+        """Whether a membership change is in progress or needed: either this node is collecting votes, or its current
+        membership is outdated.
+        """
         return self._agreement.own_ballot is not None or self._bound_at is not None
 
     @property
     def is_adrift(self) -> bool:
-        """Whether its view has to be replaced, and no other is being voted on."""
+        """Whether the current membership is outdated, but no vote on a new one is in progress."""
         return self._bound_at is not None and self._agreement.ballot is None
 
     def is_overdue(self, now: Milliseconds) -> bool:
-        """Whether its view had to be left by now, and the timer for that still waits for the processor."""
+        """Return whether this node should already have given up its membership, which is no longer fully connected.
+
+        This detects a missed deadline even before the timer for it fires.
+        """
         return self._bound_at is not None and now > self._bound_at and not self._is_intact(now)
 
     def vouches_for(self, member: Member, now: Milliseconds) -> bool:
-        """Whether this life is in our view, and no view without it can come of a vote of ours.
+        """Return whether this node still counts `member` as part of the cluster and has not recently voted for a
+        membership without it.
 
-        A vote for one counts until its coordinator must have given up, even if that paused amid the round.
+        A vote is recent until its voting round is certain to be over, even if the proposing node stalled.
         """
         bound = self._timing.round_ms + self._timing.deadtime_ms
         in_view = self._view is not None and member in self._view.members
@@ -134,40 +146,49 @@ class Membership:
     # events
 
     def begin(self, expected: tuple[str, ...], ready: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """The life begins. A first view is formed when all expected nodes are here, or after initdead."""
+        """Start the membership protocol.
+
+        The first membership forms when all expected nodes are present, or when `initdead` expires.
+        """
         self._expected = expected
         self._ready = ready
         return [SetTimer(INITDEAD_TIMER, Milliseconds(now + self._timing.initdead_ms)), *self._evaluate(now)]
 
     def retime(self, timing: Timing) -> None:
-        """Other times count for what begins from now on."""
+        """Use new timeouts for future membership votes and timers."""
         self._timing = timing
         self._agreement.resend_ms, self._agreement.round_ms = timing.resend_ms, timing.round_ms
 
     def set_ready(self, ready: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """Whether this node may join a view (one that is in a view stays there)."""
+        """Set whether this node may join a cluster membership. A node that is already a member stays one."""
         self._ready = ready
         return self._evaluate(now)
 
     def close(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Take in nobody from now on: only the members of this view know what this node will leave running."""
+        """Stop admitting new members, because this node is about to exit and leave resources running.
+
+        A new member would not know about those resources.
+        """
         self._closed = True
         return self._evaluate(now)
 
-    def heard(self, heartbeat: Heartbeat, changed: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """The detector took this heartbeat; `changed`: it says something new."""
+    def on_heartbeat(self, heartbeat: Heartbeat, changed: bool, now: Milliseconds) -> list[MembershipEffect]:
+        """Process a heartbeat that the failure detector accepted. `changed` is whether the peer's state changed."""
         self._agreement.see_number(heartbeat.voted)
         effects: list[MembershipEffect] = []
         if heartbeat.view is not None:
             effects += self._perform(self._agreement.installed_elsewhere(heartbeat.view), now)
         return [*effects, *self._evaluate_soon(now)] if changed else effects
 
-    def hearing_changed(self, now: Milliseconds) -> list[MembershipEffect]:
-        """The detector gave somebody up."""
+    def on_peer_lost(self, now: Milliseconds) -> list[MembershipEffect]:
+        """Check whether the membership must change after the failure detector has declared a peer lost."""
         return self._evaluate(now)
 
     def packet(self, packet: AgreementPacket, now: Milliseconds) -> list[MembershipEffect]:
-        """A message of the agreement. Those of lives that this node does not hear are nobody's word."""
+        """Process a packet of the membership voting protocol, such as a proposal or a vote.
+
+        Ignore it unless the sender is a live peer.
+        """
         known = self._detector.heard.get(packet.sender.name)
         if known is None or known.sender != packet.sender or self._leaving:
             return []
@@ -184,23 +205,23 @@ class Membership:
             case Install(view=view):
                 return self._perform(self._agreement.installed_elsewhere(view), now)
 
-    def promised(self, now: Milliseconds) -> list[MembershipEffect]:
-        """More of what this node promised is on disk."""
-        return self._perform(self._agreement.promised(now), now)
+    def on_persisted(self, now: Milliseconds) -> list[MembershipEffect]:
+        """Cast a membership vote that had to wait until the state file was written."""
+        return self._perform(self._agreement.on_persisted(now), now)
 
     def timer(self, name: str, now: Milliseconds) -> list[MembershipEffect]:
-        """One of the timers named `membership.*` fired; each only makes this node look again."""
+        """Handle a `membership.*` timer by re-evaluating the current state."""
         if name == ROUND_TIMER:
             return self._perform(self._agreement.round_timer(now), now)
         if name == INITDEAD_TIMER:
             self._initdead_passed = True
         if name == BOUND_TIMER and self._bound_at is not None and now >= self._bound_at and not self._is_intact(now):
-            reason = f"no view was agreed on within {self._timing.deadtime_ms} ms after a member was lost"
+            reason = f"no new membership was agreed within {self._timing.deadtime_ms} ms after a member was lost"
             return [*self._drop(reason, now), *self._evaluate(now)]
         return self._evaluate(now)
 
     def leave(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Leave the cluster in good order: the heartbeats say so from now on."""
+        """Leave the cluster membership and stop voting on new ones, for a clean shutdown."""
         self._leaving = True
         self._view = None
         return self._perform(self._agreement.forget_ballot(), now)
@@ -208,17 +229,22 @@ class Membership:
     # the wanted view
 
     def _evaluate_soon(self, now: Milliseconds) -> list[MembershipEffect]:
-        """One look for all the news that many peers tell together."""
-        at = Milliseconds(self._looked_at + self._timing.look_ms(len(self._detector.heard)))
+        """Check whether the membership must change.
+
+        The check may be delayed briefly, so that it covers updates from many peers.
+        """
+        at = Milliseconds(self._looked_at + self._timing.search_interval_ms(len(self._detector.heard)))
         if self._news_at is not None:
             return []
         if now >= at:
             return self._evaluate(now)
         self._news_at = now
-        return [SetTimer(LOOK_TIMER, at)]
+        return [SetTimer(EVALUATE_TIMER, at)]
 
     def _evaluate(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Look at who hears whom, and work for another view where the present one is not the right one."""
+        """Check which nodes can reach each other, and start a membership change if that no longer matches the current
+        membership.
+        """
         if self._leaving:
             return []
         known_at = now if self._news_at is None else self._news_at
@@ -227,41 +253,51 @@ class Membership:
         effects = self._watch_bound(intact, known_at)
         if intact and self._view is not None and now < self._grows_at and self._may_find_more():
             return [*effects, *self._stop_wanting(now), SetTimer(TRY_TIMER, self._grows_at)]
-        wish = self._wish(intact, now)
+        wish = self._desired_view(intact, now)
         if wish is None:
             return [*effects, *self._stop_wanting(now)]
-        return [*effects, *self._pursue(wish, now)]
+        return [*effects, *self._propose_when_due(wish, now)]
 
     def _is_intact(self, now: Milliseconds) -> bool:
-        """Whether the view's members are all there and hear each other; true outside a view."""
+        """Return whether all current members are alive and can reach each other.
+
+        Also return True if this node has no membership.
+        """
         if self._view is None:
             return True
-        if len(self._fit(now)) < len(self._view.members):
+        if len(self._remaining_members(now)) < len(self._view.members):
             return False
         if now < self._settled_at:
             return True
         return is_clique([self._myself(), *self._candidates(now, self._view.members)])
 
-    def _fit(self, now: Milliseconds) -> frozenset[Member]:
-        """The members of the view that are still in it, as far as this node can tell."""
+    def _remaining_members(self, now: Milliseconds) -> frozenset[Member]:
+        """Return the members whose heartbeats show that they are still in the same membership as this node."""
         if self._view is None:
             return frozenset((self._me,))
         view = view_id(self._view)
-        return frozenset(each for each in self._view.members if each == self._me or self._is_fit(each, view, now))
+        return frozenset(
+            each for each in self._view.members if each == self._me or self._is_still_member(each, view, now)
+        )
 
-    def _is_fit(self, member: Member, view: ViewId, now: Milliseconds) -> bool:
+    def _is_still_member(self, member: Member, view: ViewId, now: Milliseconds) -> bool:
         heartbeat = self._detector.heard.get(member.name)
         if heartbeat is None or heartbeat.sender != member or heartbeat.is_goodbye:
             return False
-        if now >= self._settled_at and self._me not in self._detector.circle(member.name):
+        if now >= self._settled_at and self._me not in self._detector.reachable_set(member.name):
             return False
         if heartbeat.view == view:
             return True
-        # It did not install the view yet, or it left it: `installed` tells these apart.
+        # The member has either not installed the view yet or already left it. `installed` shows which.
         return heartbeat.installed < view.number and now < self._confirmed_by
 
     def _watch_bound(self, intact: bool, known_at: Milliseconds) -> list[MembershipEffect]:
-        """Others count on the bound from when this node could know, however long the look was put off."""
+        """Start the countdown after which this node must give up a membership whose nodes can no longer all reach each
+        other.
+
+        Cancel the countdown if `intact` is true. Peers rely on this deadline, so it is counted from `known_at`, when
+        the news of the failure arrived, rather than from when the news was processed.
+        """
         if intact and self._bound_at is not None:
             self._bound_at = None
             return [CancelTimer(BOUND_TIMER)]
@@ -270,17 +306,18 @@ class Membership:
             return [SetTimer(BOUND_TIMER, self._bound_at)]
         return []
 
-    def _wish(self, intact: bool, now: Milliseconds) -> tuple[Candidate, ...] | None:
-        """The view that this node works for, in the order of proposal; None when it is content (or has to wait).
+    def _desired_view(self, intact: bool, now: Milliseconds) -> tuple[Candidate, ...] | None:
+        """Return the nodes that should form the next membership, or None if no change is due.
 
-        Another view is torn apart only where nothing else helps, and after a wait (`_pursue`): where partitions meet,
-        their members are heard one after the other, and a view that is half heard will be there as a whole.
+        They are sorted in the order in which they take turns to propose it. Taking only some of another partition's
+        nodes is a last resort, used after a delay. When a network heals, nodes become reachable one at a time, so the
+        rest usually follow soon.
         """
         if self._view is None and (self._closed or not self._ready):
             return None
         if intact and not self._may_find_more():
             return None
-        keep = self._fit(now)
+        keep = self._remaining_members(now)
         candidates = self._candidates(now, self._view.members if self._view is not None and self._closed else None)
         for tear in (False, True):
             clique = choose(self._myself(), candidates, keep, tear)
@@ -293,7 +330,9 @@ class Membership:
         return None
 
     def _may_find_more(self) -> bool:
-        """Whether so many are heard that a first view, or a larger one, can come of a search."""
+        """Return whether enough peers are reachable to form this node's first membership, or to enlarge the current
+        one.
+        """
         heard = self._detector.heard
         if self._view is not None:
             return len(heard) >= len(self._view.members)
@@ -302,7 +341,11 @@ class Membership:
         return any(heartbeat.view is not None for heartbeat in heard.values())
 
     def _may_form(self, clique: tuple[Candidate, ...]) -> bool:
-        """A node that starts waits for all that are expected, for a view to join, or for initdead to pass."""
+        """Return whether this newly started node may form its first membership with the nodes in `clique`.
+
+        It may if all expected nodes are present, if one of the nodes is already a cluster member, or if `initdead` has
+        expired.
+        """
         if self._initdead_passed or self._installed or any(one.view is not None for one in clique):
             return True
         names = {one.member.name for one in clique}
@@ -324,7 +367,7 @@ class Membership:
                 member=heartbeat.sender,
                 view=heartbeat.view,
                 view_size=heartbeat.view_size,
-                hears=self._detector.circle(name),
+                hears=self._detector.reachable_set(name),
                 late=self._detector.is_late(name, now),
             )
             for name, heartbeat in sorted(self._detector.heard.items())
@@ -333,8 +376,11 @@ class Membership:
             and (among is None or heartbeat.sender in among)
         ]
 
-    def _pursue(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Propose the wanted view when it is this node's turn, and not again while the round lasts."""
+    def _propose_when_due(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
+        """Propose the nodes in `wish` as the new membership once it is this node's turn.
+
+        Do nothing if the same proposal is already being voted on.
+        """
         by_name = sorted(wish, key=lambda one: one.member)
         members = tuple(one.member for one in by_name)
         signature = members, tuple(0 if one.view is None else one.view.number for one in by_name)
@@ -355,7 +401,7 @@ class Membership:
         return [*withdrawal, *self._perform(self._agreement.propose(*signature, now), now)]
 
     def _held_until(self, now: Milliseconds) -> int:
-        """When this node need not wait for the outcome of another's proposal any more."""
+        """Return the time until which this node must wait for the outcome of another node's proposal."""
         ballot = self._agreement.ballot
         if ballot is None or ballot.view.coordinator == self._me.name or not self._hears_coordinator(ballot.view):
             return now
@@ -376,7 +422,7 @@ class Membership:
             return []
         if self._agreement.has_voted_for(propose):
             return self._perform(self._agreement.vote_again(), now)
-        reason = self._objection(propose, now)
+        reason = self._rejection_reason(propose, now)
         if reason is not None:
             self._agreement.see_number(propose.view.number)
             return [self._agreement.refusal(propose, reason)]
@@ -393,12 +439,12 @@ class Membership:
             and len(set(view.names)) == len(view.members)
         )
 
-    def _objection(self, propose: Propose, now: Milliseconds) -> RefusalReason | None:
-        """Why this node does not vote for a proposal; None when it does.
+    def _rejection_reason(self, propose: Propose, now: Milliseconds) -> RefusalReason | None:
+        """Return the reason to reject a proposed membership, or None to vote for it.
 
-        A member's suspicion of others counts, so that one that does not hear a dead node any more need not wait for
-        all the others' detectors. An outsider's does not: it may not take this node out of an intact view, unless
-        the result is larger than what this node leaves.
+        A proposal from a current member is acceptable even if it drops a node that still seems alive here, so that
+        failover need not wait until every node has noticed the failure. A proposal from a non-member may replace a
+        healthy membership only with a larger one.
         """
         view = propose.view
         if not self._agreement.may_vote(view.number) or view.number <= self._installed:
@@ -416,10 +462,11 @@ class Membership:
         return "worse" if self._is_worse(propose, now) else None
 
     def _is_busy(self, view: View, now: Milliseconds) -> bool:
-        """One proposal at a time; of two for the same nodes the larger one wins, then the coordinator's name.
+        """Return whether a new membership proposal, `view`, must give way to the one that is already being voted on.
 
-        That order is the same everywhere, so that of several proposers one comes through. A proposal that leaves out
-        members of the open one never wins over it: this node would be torn between the two.
+        The proposal with more members wins. In a tie, the proposer whose name sorts first wins. All nodes use this
+        order, so one proposer succeeds. However, a new proposal never displaces another node's proposal if it omits any
+        of that proposal's members.
         """
         ballot = self._agreement.ballot
         if ballot is None or now >= ballot.until or ballot.view.coordinator == view.coordinator:
@@ -439,12 +486,13 @@ class Membership:
         if self._view is None:
             return False
         members = frozenset(propose.view.members)
-        fit = self._fit(now)
+        fit = self._remaining_members(now)
         if fit <= members:
             return False
         if propose.sender not in self._view.members:
             return len(members) <= len(fit)
-        # The coordinator's heartbeat that says whom it hears no more may still be on its way: the proposal says it.
+        # The coordinator's heartbeat that reports the loss may not have arrived yet, so infer the loss from the
+        # proposal.
         candidates = [
             msgspec.structs.replace(one, hears=one.hears & members) if one.member == propose.sender else one
             for one in self._candidates(now)
@@ -466,7 +514,7 @@ class Membership:
         return performed
 
     def _install(self, view: View, origins: tuple[int, ...], now: Milliseconds) -> list[MembershipEffect]:
-        assert self._me in view.members, "a node installs only views that it is in"
+        assert self._me in view.members, "a node must be a member of every membership view that it adopts"
         assert view.number > self._installed, "view numbers only grow"
         before, self._view = self._view, view
         self._installed = view.number
@@ -476,7 +524,7 @@ class Membership:
         self._settled_at = Milliseconds(now + self._timing.settle_ms)
         self._confirmed_by = Milliseconds(now + self._timing.deadtime_ms)
         self._grows_at = Milliseconds(now + self._timing.growth_ms(len(view.members) - 1))
-        installed = succeed(self._me, before, view, origins, self._detector, now)
+        installed = compare_views(self._me, before, view, origins, self._detector, now)
         effects: list[MembershipEffect] = [*withdrawal, installed, note_installed(installed)]
         if len(view.members) > 1:
             effects += [SetTimer(SETTLE_TIMER, self._settled_at), SetTimer(CONFIRM_TIMER, self._confirmed_by)]
@@ -493,16 +541,18 @@ class Membership:
         elif failed.reason == "busy":
             delay_ms = (1 + self._rank) * resend
         elif failed.reason == "worse" and (self._view is None or failed.by not in self._view.names):
-            delay_ms = self._timing.deadtime_ms  # an outsider that is content will not change its mind soon
+            delay_ms = self._timing.deadtime_ms  # a node in another stable view will keep rejecting this
         self._try_at = Milliseconds(now + delay_ms)
         effects: list[MembershipEffect] = [_note_failed(failed)]
         return [*effects, *self._suspect_silent(failed.missing, now), *self._evaluate(now)]
 
     def _suspect_silent(self, missing: tuple[str, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Who sends heartbeats but twice did not vote is in the way of a view: the others must see it as lost.
+        """Treat a node as lost if it has failed to answer two membership proposals, even though it still sends
+        heartbeats.
 
-        Once may be a slow disk, which by the next round has promised enough numbers. Members of an intact view are
-        never suspected for it: they are asked on behalf of a node that wants to join, which can wait.
+        Such a node would block every membership change. One missed answer is tolerated, because it may be due to a slow
+        disk. Current members are exempt while they can all reach each other, because the proposal then only adds a node
+        and is not urgent.
         """
         if not missing:
             return []
@@ -513,7 +563,9 @@ class Membership:
         for name in again:
             heartbeat = self._detector.heard.get(name)
             if heartbeat is not None and name not in safe:
-                effects += self._detector.suspect(heartbeat.sender, "it does not answer when asked to vote", now)
+                effects += self._detector.suspect(
+                    heartbeat.sender, "the node does not respond to membership proposals", now
+                )
         return effects
 
     def _drop(self, reason: str, now: Milliseconds) -> list[MembershipEffect]:
@@ -523,16 +575,16 @@ class Membership:
         return [
             *self._perform(self._agreement.forget_ballot(), now),
             Dropped(reason),
-            Note("warning", "view.lost", f"This node is in no view: {reason}", {"reason": reason}),
+            Note("warning", "view.lost", f"This node has lost its cluster membership: {reason}", {"reason": reason}),
         ]
 
 
 def _note_failed(failed: RoundFailed) -> Note:
     if failed.reason is not None:
-        why = f"{failed.by} does not vote for it ({failed.reason})"
+        why = f"{failed.by} rejected it (reason code: {failed.reason})"
     elif failed.missing:
-        why = f"no answer of {', '.join(failed.missing)}"
+        why = f"no reply from {', '.join(failed.missing)}"
     else:
-        why = "this node's own vote is not on disk yet"
-    text = f"The proposed view {failed.view.number} of {', '.join(failed.view.names)} came to nothing: {why}"
+        why = "this node has not yet saved its own vote for the proposed membership to disk"
+    text = f"The proposed membership {failed.view.number} ({', '.join(failed.view.names)}) was not agreed: {why}"
     return Note("info", "view.round_failed", text, {"view": failed.view.number})

@@ -1,12 +1,14 @@
-"""What a backup holds, and its bytes: a tar file packed with gzip, so that people can look into it. Pure.
+"""Encodes and decodes backups. A backup is a gzip-compressed tar file, so that standard tools can inspect it.
 
-    backup.json         what it is of, and each other member with its mode, owner and digest
-    cib.xml             the configuration
-    config/ha.cf        below the directory of the configuration,
-    state/secrets/…     of the state,
-    machine/usr/…       and of the machine's root
+| Member | Content |
+|---|---|
+| `backup.json` | the origin, and the mode, owner and digest of the other members |
+| `cib.xml` | the cluster configuration |
+| `config/` | files from the configuration directory |
+| `state/` | files from the state directory |
+| `machine/` | other files, relative to the root directory |
 
-It is read in memory and never unpacked: no name or link in it leads anywhere by itself.
+The archive is read in memory and never extracted, so its paths and links cannot affect the file system.
 """
 
 from __future__ import annotations
@@ -24,26 +26,26 @@ from msgspec import Meta, Struct
 
 from host.joining.messages import Interface
 from ipc import exit_codes
-from ipc.decoding import from_json
+from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
-from manage.ground.failure import Failure
+from manage.common.tool_error import Failure
 
 FORMAT = 1
-"""Later versions only add fields with defaults; another number is for what can't be said in this way."""
+"""The format version. It changes only for incompatible changes, not for new fields that have defaults."""
 BYTES_MAX = 256 * 1024 * 1024
-"""Of all members together, unpacked."""
+"""The maximum uncompressed size of a backup."""
 FILES_MAX = 10_000
 _CONTENTS, _CIB = "backup.json", "cib.xml"
-_EXPECTED = "expected a file that 'crm cluster backup' wrote"
+_EXPECTED = "expected a file created by 'crm cluster backup'"
 Place = Literal["config", "state", "machine"]
 
 
 class SavedFile(Struct, frozen=True):
-    """A file of the node on which the backup was made."""
+    """A file in a backup."""
 
     place: Place
     name: str
-    """Relative to its place."""
+    """The path, relative to the directory that `place` identifies."""
     content: bytes
     mode: int
     user: str = "root"
@@ -51,7 +53,7 @@ class SavedFile(Struct, frozen=True):
 
 
 class BackupOrigin(Struct, frozen=True):
-    """Where and when a backup was made, and what is known of that node besides its files."""
+    """The time of a backup and information about the node on which it was made."""
 
     node: str
     made_at: Annotated[int, Meta(ge=0, lt=2**36)]
@@ -59,15 +61,15 @@ class BackupOrigin(Struct, frozen=True):
     version: str
     interfaces: tuple[Interface, ...] = ()
     packaged: dict[str, str] = {}
-    """Files that the configuration relies on and that are not saved, with the package that brings each."""
+    """The required files that were not saved because a package provides them, each with the package name."""
     tickets: tuple[str, ...] = ()
-    """Those that were granted."""
+    """The tickets that were granted at the time."""
     has_console: bool = False
     has_sbd: bool = False
 
 
 class Backup(Struct, frozen=True):
-    """A whole cluster, but for its services' own software and data."""
+    """A backup of a cluster. It excludes the software and data of the managed services."""
 
     origin: BackupOrigin
     cib: bytes
@@ -94,7 +96,7 @@ class _Contents(_Format, frozen=True):
 
 
 def to_bytes(backup: Backup) -> bytes:
-    """The file. Raises Failure where it would be more than can be read again."""
+    """Encode a backup. Raises Failure if it exceeds the limits that apply when it is read."""
     entries = tuple(_Entry(f.place, f.name, f.mode, f.user, f.group, _digest(f.content)) for f in backup.files)
     contents = msgspec.json.format(msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries)))
     members = {_CONTENTS: contents, _CIB: backup.cib} | {f"{f.place}/{f.name}": f.content for f in backup.files}
@@ -106,41 +108,43 @@ def to_bytes(backup: Backup) -> bytes:
             tar.addfile(member, io.BytesIO(content))
     if plain.tell() > BYTES_MAX or len(members) > FILES_MAX:
         largest = max(members, key=lambda name: len(members[name]))
-        text = f"{len(members)} files with {plain.tell() >> 20} MiB are too much for a backup, the largest is {largest}"
-        raise Failure(exit_codes.ERROR, f"{text}: expected at most {FILES_MAX} with {BYTES_MAX >> 20} MiB")
+        text = (
+            f"the backup is too large ({len(members)} files, {plain.tell() >> 20} MiB; the largest file is {largest})"
+        )
+        raise Failure(exit_codes.ERROR, f"{text}: the limits are {FILES_MAX} files and {BYTES_MAX >> 20} MiB")
     return gzip.compress(plain.getvalue(), compresslevel=6, mtime=0)
 
 
 def from_bytes(data: bytes, source: str) -> Backup:
-    """What a file holds, if it is a backup and whole. Raises Failure."""
+    """Decode a backup and verify its digests. Raises Failure if it is invalid or damaged."""
     members = _members(data, source)
     if _CONTENTS not in members:
-        raise _refused(source, f"is no backup of a cluster: it has no {_CONTENTS}")
+        raise _refused(source, f"is not a cluster backup ({_CONTENTS} is missing)")
     try:
         found = from_json(members[_CONTENTS], _Format).pacekeeper_backup
         if found != FORMAT:
-            text = f"{source} is a backup of format {found}, and version {VERSION} reads format {FORMAT}"
-            raise Failure(exit_codes.DATA_ERROR, f"{text}: install the version that made it")
+            text = f"{source} has backup format {found}, but version {VERSION} supports only format {FORMAT}"
+            raise Failure(exit_codes.DATA_ERROR, f"{text}. Install the version that created the backup")
         contents = from_json(members.pop(_CONTENTS), _Contents)
         for interface in contents.origin.interfaces:
             _ = interface.network
     except (msgspec.MsgspecError, ValueError) as error:
-        raise _refused(source, f"is no backup of a cluster: {_CONTENTS}: {error}") from None
+        raise _refused(source, f"is not a cluster backup ({_CONTENTS}: {error})") from None
 
-    def take(name: str, digest: str) -> bytes:
+    def read_member(name: str, digest: str) -> bytes:
         if name not in members:
             raise _refused(source, f"is damaged: {name!r} is missing")
         if _digest(members[name]) != digest:
-            raise _refused(source, f"is damaged: {name!r} is not what was saved")
+            raise _refused(source, f"is damaged: the checksum of {name!r} does not match")
         return members.pop(name)
 
-    cib = take(_CIB, contents.cib_sha256)
+    cib = read_member(_CIB, contents.cib_sha256)
     files = tuple(
-        SavedFile(e.place, e.name, take(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
+        SavedFile(e.place, e.name, read_member(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
         for e in contents.files
     )
     if members:
-        raise _refused(source, f"is damaged: {next(iter(members))!r} was not saved with it")
+        raise _refused(source, f"is damaged: it contains the unlisted file {next(iter(members))!r}")
     return Backup(contents.origin, cib, files)
 
 
@@ -149,19 +153,27 @@ def _members(data: bytes, source: str) -> dict[str, bytes]:
     try:
         plain = gzip.GzipFile(fileobj=io.BytesIO(data)).read(BYTES_MAX + 1)
         if len(plain) > BYTES_MAX:
-            raise _refused(source, f"holds more than {BYTES_MAX >> 20} MiB")
+            raise _refused(source, f"is larger than {BYTES_MAX >> 20} MiB when uncompressed")
         with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as tar:
             for member in tar:
                 path = PurePosixPath(member.name)
                 if member.isdir():
                     continue
                 if not member.isreg() or member.issparse() or path.is_absolute() or ".." in path.parts:
-                    raise _refused(source, f"is no backup of a cluster: {member.name!r} is no plain file inside it")
+                    raise _refused(
+                        source,
+                        f"is not a cluster backup ({member.name!r} is not a regular file with a path inside "
+                        "the archive)",
+                    )
                 if str(path) in found or "\0" in member.name or len(found) == FILES_MAX:
-                    raise _refused(source, f"is no backup of a cluster: {member.name!r} is a file too many")
+                    raise _refused(
+                        source,
+                        f"is not a cluster backup ({member.name!r} is a duplicate, has an invalid name or "
+                        "exceeds the file limit)",
+                    )
                 found[str(path)] = plain[member.offset_data : member.offset_data + member.size]
     except (OSError, EOFError, ValueError, zlib.error, tarfile.TarError) as error:
-        raise _refused(source, f"is no backup of a cluster, or is damaged ({error})") from None
+        raise _refused(source, f"is not a cluster backup, or is damaged ({error})") from None
     return found
 
 

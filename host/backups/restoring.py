@@ -1,4 +1,4 @@
-"""Putting a backup's files in place on this machine, and starting its node."""
+"""Installs the files of a backup on this machine and starts the node."""
 
 from __future__ import annotations
 
@@ -8,22 +8,25 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from heartbeat.by_systemd import SYSTEMD
-from heartbeat.config.engine import keep_engine, kept_engine
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.messages import Engine
+from heartbeat.systemd_unit import SYSTEMD
 from host.backups.archive import BackupOrigin, SavedFile
-from host.corosync import processes
-from host.joining import service
-from host.joining.joining_node import leave_no_trace
+from host.corosync import service_control
+from host.joining import node_service_control
+from host.joining.config_file_transfer import JoinFiles, belongs_to_one_cluster
 from host.joining.messages import File, Finding
-from host.joining.node_files import JoinFiles, belongs_to_one_cluster
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from manage.ground.whole_files import write_whole
+from host.joining.new_node_client import roll_back_join
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from manage.common.atomic_files import write_atomically
 
 
 def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
-    """A service whose agent is missing would be stopped, or never be started."""
+    """Report the files that came from packages on the backed-up node but are not installed on this machine.
+
+    If such a file is a resource agent, its resources cannot run here.
+    """
     for name, package in origin.packaged.items():
         if not (root / name.lstrip("/")).exists():
             yield Finding(f"the configuration needs {name}, which is missing", f"install the package {package}")
@@ -37,42 +40,47 @@ def restore(
     root: Path = Path("/"),
     engine: Engine = "heartbeat",
 ) -> None:
-    """Let this machine be a node with these files. Where that fails, it is as before. Raises Failure, OSError.
+    """Install the files from a backup and start the node.
 
-    What is done stays open at the node's `JoinFiles`, to be kept.
+    On error, undo all changes and raise Failure or OSError. On success, the caller must commit the `JoinFiles`
+    transaction to make the file changes permanent.
     """
     entrance = JoinFiles(directories)
     tops = {"config": directories.config, "state": directories.state, "machine": root}
     of_cluster = []
     with ExitStack() as undo:
-        undo.callback(_tell_systemd)
+        undo.callback(_reload_systemd)
         for file in files:
             if file.place != "machine" and belongs_to_one_cluster(file.place, file.name):
                 of_cluster.append(File(file.place, file.name, file.content, file.mode))
             elif aside := _put(file, tops[file.place] / file.name, undo):
-                tell(f"{tops[file.place] / file.name} said something else, which is kept as {aside}")
-        undo.callback(leave_no_trace, entrance)
+                tell(f"replaced {tops[file.place] / file.name}; the previous file is saved as {aside}")
+        undo.callback(roll_back_join, entrance)
         entrance.put(of_cluster)
-        if kept_engine(directories.state) != engine:
-            keep_engine(directories.state, engine)
+        if recorded_engine(directories.state) != engine:
+            record_engine(directories.state, engine)
         if origin.has_sbd:
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():
                 undo.callback(link.unlink, missing_ok=True)
-            service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
-        _tell_systemd()
+            node_service_control.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
+        _reload_systemd()
         if engine == "corosync":
-            processes.stop()  # one that its package has started, with another file
-            undo.callback(processes.stop)
-            undo.callback(service.stop)
-        service.start()
+            service_control.stop()  # The package may have started Corosync with its default configuration.
+            undo.callback(service_control.stop)
+            undo.callback(node_service_control.stop)
+        node_service_control.start()
         if engine == "corosync":
-            processes.follow_device()
+            service_control.sync_qdevice()
         undo.pop_all()
 
 
 def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
-    """Write a file that is no cluster's alone. Returns where another one of its name is kept."""
+    """Restore one supporting file from a backup, and add a step to `undo` that reverts this.
+
+    If a different file already exists at `path`, move it aside and return its new path. The cluster's own files are not
+    restored here, but through `JoinFiles`.
+    """
     if path.is_file() and path.read_bytes() == file.content:
         return None
     aside = Path(f"{path}~") if os.path.lexists(path) else None
@@ -83,13 +91,13 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
         if not directory.exists():
             make_directory(directory, 0o700 if directory.name == ".ssh" else 0o755)
             undo.callback(directory.rmdir)
-    write_whole(path, file.content, file.mode)
+    write_atomically(path, file.content, file.mode)
     undo.callback(path.unlink)
-    with suppress(LookupError):  # without that account it is root's
+    with suppress(LookupError):  # If the account does not exist, root owns the file.
         shutil.chown(path, file.user, file.group)
     return aside
 
 
-def _tell_systemd() -> None:
+def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
-        service.run_program(["systemctl", "daemon-reload"])
+        node_service_control.run_program(["systemctl", "daemon-reload"])

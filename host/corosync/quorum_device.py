@@ -1,6 +1,6 @@
-"""A quorum device: corosync-qnetd on a third machine, which gives its vote to one side of a split.
+"""Sets up a quorum device: corosync-qnetd on a third machine, which votes for one side of a network partition.
 
-Source: corosync-qdevice(8), corosync-qdevice-net-certutil(8), corosync-qnetd-certutil(8).
+Sources: corosync-qdevice(8), corosync-qdevice-net-certutil(8), corosync-qnetd-certutil(8).
 """
 
 from __future__ import annotations
@@ -15,36 +15,36 @@ from pathlib import Path
 from msgspec import Struct
 
 from heartbeat.config.corosync_conf import parse, with_value, without_section
-from heartbeat.corosync.ring_files import DIRECTORY
-from host.corosync import here, node_list
+from heartbeat.corosync.config_files import DIRECTORY
+from host.corosync import local_corosync, node_list
 from ipc import exit_codes
-from manage.actions.other_nodes import is_here, put_file, run_on, why
-from manage.ground.failure import Failure
+from manage.actions.run_on_nodes import command_error_text, is_local_node, put_file, run_on
+from manage.common.tool_error import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
-"""The cluster's certificate; one for all nodes."""
+"""The NSS database with the cluster's client certificate, which all nodes share."""
 PORT_DEFAULT = 5403
 _IMPORTED = "qdevice-net-node.p12"
-"""Is among its files once the signed certificate is."""
+"""A file that exists once the signed certificate has been imported."""
 _CERTUTIL = "corosync-qdevice-net-certutil"
-_THERE = "/etc/corosync/qnetd/nssdb"
+_QNETD_DATABASE = "/etc/corosync/qnetd/nssdb"
 _AUTHORITY = f"""\
 set -e
 command -v corosync-qnetd-certutil >/dev/null || {{ echo 'the package corosync-qnetd is not installed' >&2; exit 1; }}
-[ -e {_THERE}/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null
-cat {_THERE}/qnetd-cacert.crt
+[ -e {_QNETD_DATABASE}/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null
+cat {_QNETD_DATABASE}/qnetd-cacert.crt
 """
 _SIGNING = f"""\
 set -e
 request=$(mktemp); trap 'rm -f "$request"' EXIT; cat >"$request"
 corosync-qnetd-certutil -s -c "$request" -n "$1" >/dev/null
-base64 "{_THERE}/cluster-$1.crt"
+base64 "{_QNETD_DATABASE}/cluster-$1.crt"
 """
 _STEP_S, _CONNECT_S = 120.0, 5.0
 
 
 class Device(Struct, frozen=True):
-    """What corosync.conf says of it."""
+    """The settings of a quorum device in corosync.conf."""
 
     host: str
     port: int = PORT_DEFAULT
@@ -54,7 +54,7 @@ class Device(Struct, frozen=True):
 
 
 def with_device(text: str, device: Device) -> str:
-    """corosync.conf with it, and without what else would decide between two halves. Raises BadConf."""
+    """Return corosync.conf with the quorum device configured and `two_node` disabled. Raises BadConf."""
     values = {"model": "net"} | ({"votes": "1"} if device.algorithm == "ffsplit" else {})
     values |= {"net.host": device.host, "net.port": str(device.port), "net.algorithm": device.algorithm}
     values |= {"net.tie_breaker": device.tie_breaker, "net.tls": device.tls}
@@ -65,7 +65,7 @@ def with_device(text: str, device: Device) -> str:
 
 
 def without_device(text: str) -> str:
-    """corosync.conf without it. Raises BadConf."""
+    """Return corosync.conf without a quorum device. Raises BadConf."""
     return node_list.with_two_node(_without_sections(text))
 
 
@@ -76,7 +76,7 @@ def _without_sections(text: str) -> str:
 
 
 def why_unreachable(device: Device) -> str:
-    """Empty where its port can be reached from here."""
+    """Connect to the quorum device's port. Return the error message, or an empty string on success."""
     try:
         socket.create_connection((device.host, device.port), _CONNECT_S).close()
     except (OSError, UnicodeError) as error:
@@ -85,43 +85,48 @@ def why_unreachable(device: Device) -> str:
 
 
 def has_certificate() -> bool:
-    """Whether this node has one that was signed."""
+    """Return whether this node has a signed client certificate for the quorum device."""
     return (DATABASE / _IMPORTED).exists()
 
 
 def fetch_certificate(host: str, cluster: str) -> None:
-    """Have the third machine, which root reaches by ssh, sign one for this cluster. Raises Failure."""
-    authority = _there(host, _AUTHORITY)
-    shutil.rmtree(DATABASE, ignore_errors=True)  # of an attempt that was broken off
+    """Obtain a signed client certificate from the qnetd host, using ssh as root. Raises Failure."""
+    authority = _run_on_qnetd_host(host, _AUTHORITY)
+    shutil.rmtree(DATABASE, ignore_errors=True)  # Clean up after an interrupted attempt.
     with tempfile.TemporaryDirectory() as directory:
         given = Path(directory, "given.crt")
         given.write_text(authority, encoding="ascii")
         _certutil("-i", "-c", str(given))
         _certutil("-r", "-n", cluster)
-        signed = _there(host, _SIGNING, cluster, given=(DATABASE / "qdevice-net-node.crq").read_bytes())
+        signed = _run_on_qnetd_host(host, _SIGNING, cluster, given=(DATABASE / "qdevice-net-node.crq").read_bytes())
         given.write_bytes(base64.b64decode(signed))
         _certutil("-M", "-c", str(given))
 
 
 def share_certificate(members: Sequence[str]) -> None:
-    """Give the other members this node's. Raises Failure."""
-    others = [node for node in members if not is_here(node)]
+    """Copy this node's certificate database to the other members. Raises Failure."""
+    others = [node for node in members if not is_local_node(node)]
     for path in sorted(DATABASE.iterdir()):
         for ran in put_file(others, str(path), path.read_bytes(), 0o600, _STEP_S):
             if ran.code:
-                raise Failure(exit_codes.ERROR, f"{ran.node} did not get {path}: {why(ran)}")
+                raise Failure(exit_codes.ERROR, f"cannot copy {path} to {ran.node}: {command_error_text(ran)}")
 
 
-def _there(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
+def _run_on_qnetd_host(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
     (ran,) = run_on([host], ["sh", "-c", script, "sh", *arguments], _STEP_S, given, by_ssh=True)
     if ran.code:
-        text = f"{host} {'signs no certificate' if ran.reached else 'is not reached over ssh'}: {why(ran)}"
-        raise Failure(exit_codes.ERROR, text, ("  docs/user/corosync.md says how it is done by hand",))
+        text = (
+            f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: "
+            f"{command_error_text(ran)}"
+        )
+        raise Failure(
+            exit_codes.ERROR, text, ("  To set up the certificate manually, see 'crm help manual corosync'.",)
+        )
     return ran.out
 
 
 def _certutil(*arguments: str) -> None:
-    done = here.run_tool(_CERTUTIL, arguments)
+    done = local_corosync.run_tool(_CERTUTIL, arguments)
     if done.returncode:
         said = tuple((done.stdout + done.stderr).splitlines())
         raise Failure(exit_codes.ERROR, f"'{_CERTUTIL} {' '.join(arguments)}' failed", said)

@@ -5,19 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from cib.document import Document
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from crmd.messages import Divergence
 from host.health.database_replication import about_replication
+from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
+from manage.common.suggested_fix import advise
 from manage.configuration.monitors_check import check_monitors, unmonitored
-from manage.ground.remedy import advise
-from manage.simulation.standstill import Standstill
-from manage.status.background_checks import not_run
-from manage.status.finding import REMEMBERED_S, RISK, Finding
+from manage.simulation.inactive_resources import InactiveReason
+from manage.status.background_health_results import not_run
 from manage.status.health import findings
+from manage.status.health_finding import REMEMBERED_S, RISK, Finding
 from manage.status.model import ClusterStatus
 
-A_FILE = not_run("this is a file, not a running cluster")
+A_FILE = not_run("the input is a CIB file, not a running cluster")
 
 
 def all_findings(
@@ -25,12 +26,18 @@ def all_findings(
     status: ClusterStatus,
     reports: list[Report],
     leftovers: list[MoveConstraint],
-    why: Mapping[str, Standstill],
+    why: Mapping[str, InactiveReason],
     live: Sequence[Finding],
 ) -> list[Finding]:
-    """Return all findings, the most severe first. See `manage.status.health.findings` for the arguments."""
+    """Return the results of all cluster health checks, the most severe first.
+
+    See `manage.status.health.findings` for the arguments.
+    """
     if status.is_known and any(each.code == "live.not-run" for each in live):
         live = [*live, *about_replication(status, document, is_live=False)]
+    if (run := rolling_restart_record.read(document)) is not None:
+        code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
+        live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None
@@ -39,8 +46,11 @@ def all_findings(
 
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:
-    """Report configurations that this node recently set aside, because somebody's change may have been lost."""
-    summary = "a configuration is kept aside on this node and does not count"
+    """Yield a finding for each CIB that was recently discarded because it conflicted with another partition's CIB.
+
+    A user's change may have been lost with it.
+    """
+    summary = "a conflicting configuration was discarded, and a copy is saved on this node"
     advice = advise("List the discarded configurations", "crm cib divergences")
     for each in kept:
         if now - each.kept_at < REMEMBERED_S and not each.is_empty:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from cib.document import Document
-from manage.ground.remedy import Remedy, advise
-from manage.replication.instances import DRBD, REDIS
-from manage.replication.readings import check_replication
-from manage.replication.replicas import Replica, Sync
-from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.common.suggested_fix import Remedy, advise
+from manage.replication.promotable_instances import DRBD, REDIS
+from manage.replication.redis_state_collection import check_replication
+from manage.replication.replica_sync_state import Replica, Sync
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
 
 _CHECKED = (REDIS, DRBD, "pgsql")
@@ -28,7 +28,7 @@ def about_replication(status: ClusterStatus, cib: Document | bytes, *, is_live: 
 
 
 def replication_findings(replicas: Iterable[Replica]) -> Iterator[Finding]:
-    """Yield a finding for each instance with a problem, and one for each resource without any."""
+    """Yield a finding for each database instance with a replication problem, and one for each healthy resource."""
     by_resource: dict[str, list[Replica]] = {}
     for each in replicas:
         if each.instance.agent in (*_CHECKED, *_UNCHECKED):
@@ -39,7 +39,10 @@ def replication_findings(replicas: Iterable[Replica]) -> Iterator[Finding]:
         if not primaries or not standbys:
             continue
         if (agent := group[0].instance.agent) in _UNCHECKED:
-            summary, cause = f"replication of {name} was not checked", f"there is no check for the {agent} agent"
+            summary, cause = (
+                f"replication of {name} was not checked",
+                (f"there is no replication check for the {agent} agent"),
+            )
             yield Finding.of(UNSEEN, "replication.not-run", summary, cause, resources=(name,))
         elif problems := [_problem(each, primaries) for each in group if not each.sync.is_healthy]:
             yield from problems
@@ -68,8 +71,14 @@ def _problem(replica: Replica, primary: str) -> Finding:
 def _not_promotable(standbys: list[Replica]) -> Iterator[Finding]:
     for each in standbys:
         if each.instance.agent == REDIS and (each.instance.promotion_score or 0) <= 0:
-            summary = f"{each.instance.resource} on {each.instance.place} can't take over yet"
-            yield _finding(each, RISK, "replication.no-score", summary, "its agent has given it no promotion score")
+            summary = f"{each.instance.resource} on {each.instance.place} cannot be promoted yet"
+            yield _finding(
+                each,
+                RISK,
+                "replication.no-score",
+                summary,
+                "the resource agent has given this instance no promotion score",
+            )
 
 
 def _finding(

@@ -1,6 +1,7 @@
-"""The connection between a new machine and the inviting node: TLS with a certificate that was made for one invitation.
+"""The TLS connection between a new machine and the inviting node.
 
-No CA vouches for it: the token has its fingerprint, and the new machine compares that before it says anything.
+Each invitation has its own certificate. The join token contains its fingerprint, which the new machine verifies before
+it sends any data.
 """
 
 from __future__ import annotations
@@ -14,11 +15,11 @@ from typing import TypeVar
 
 import msgspec
 
-from heartbeat.addresses import on_device, plain
+from heartbeat.ip_addresses import canonical_address, on_device
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
-from ipc.blocking import FramedSocket, Unreachable
-from ipc.decoding import msgpack_decoder
+from ipc.transport.blocking_client import FramedSocket, Unreachable
+from ipc.transport.safe_decoding import msgpack_decoder
 from manage.certificates import issue, make_ca
 
 PORT_DEFAULT = 9899
@@ -30,70 +31,75 @@ _decode_from_inviting: Callable[[bytes], FromInviting] = msgpack_decoder(FromInv
 
 
 class NotTrusted(Exception):
-    """Who answers is not who printed the token."""
+    """The server's certificate does not match the join token."""
 
 
-class RefusedThere(Exception):
-    """The inviting node ended it; the text says why."""
+class JoinRefused(Exception):
+    """The inviting node rejected the join. The message gives the reason."""
 
 
-class BusyThere(RefusedThere):
-    """The request has to wait for the change that the text describes, and can be repeated."""
+class ClusterBusy(JoinRefused):
+    """The join must wait for another change to the cluster, and can be retried. The message describes that change."""
 
 
 class JoinConnection:
-    """The inviting node's end of the connection."""
+    """The server side of a `crm cluster join` connection, used by the cluster node that issued the invitation."""
 
     def __init__(self, connected: ssl.SSLSocket) -> None:
         self._socket = connected
         self._frames = FramedSocket(connected, KNOCK_BYTES_MAX)
-        self.address = plain(connected.getpeername()[0])
+        self.address = canonical_address(connected.getpeername()[0])
 
-    def hear(self, timeout_s: float) -> FromNew:
-        """What the new machine says next. Raises OSError, and ValueError for what is no such message."""
+    def receive(self, timeout_s: float) -> FromNew:
+        """Receive the new machine's next message. Raises OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         return _decode_from_new(self._frames.receive())
 
     def answer(self, message: FromInviting) -> None:
-        """Raises OSError."""
+        """Send a reply to the new machine. Raises OSError."""
         self._frames.send(_encode(message))
 
     def has_left(self, wait_s: float) -> bool:
-        """Whether it closed the connection, or broke in, while it has to wait for an answer."""
+        """Wait up to `wait_s`, and return whether the new machine disconnected or sent unexpected data."""
         return bool(select.select([self._socket], [], [], wait_s)[0])
 
 
-class Host:
-    """The new machine's end of the connection; a context manager."""
+class InviterConnection:
+    """The client side of a `crm cluster join` connection, used by the new machine to talk to the inviting node.
+
+    It is a context manager.
+    """
 
     def __init__(self, connected: ssl.SSLSocket) -> None:
         self._frames = FramedSocket(connected, FILES_BYTES_MAX)
         address, _, *of_ipv6 = connected.getpeername()
         self.address = on_device(address, socket.if_indextoname(of_ipv6[1])) if any(of_ipv6[1:]) else str(address)
-        """The inviting node's, with its zone if it has one."""
+        """The inviting node's address, including its IPv6 zone if there is one."""
 
     def ask(self, message: FromNew, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
-        """Say something, and return what is answered. Raises as `receive`."""
+        """Send a request and return the reply. Raises the same exceptions as `receive`."""
         self.send(message)
         return self.receive(kind, timeout_s)
 
     def send(self, message: FromNew) -> None:
-        """Raises OSError."""
+        """Send a message to the inviting node. Raises OSError."""
         self._frames.send(_encode(message))
 
     def receive(self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
-        """What the inviting node says. Raises RefusedThere, OSError, and ValueError for what is no such answer."""
+        """Receive a reply of the given type. Raises `JoinRefused`, OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         answer = _decode_from_inviting(self._frames.receive())
         if isinstance(answer, Refused):
-            raise RefusedThere(answer.text)
+            raise JoinRefused(answer.text)
         if isinstance(answer, Busy):
-            raise BusyThere(answer.holder)
+            raise ClusterBusy(answer.holder)
         if not isinstance(answer, kind):
-            raise Unreachable(f"it answered with {type(answer).__name__}, expected {kind.__name__}")
+            raise Unreachable(
+                f"unexpected reply {type(answer).__name__} from the inviting node; expected {kind.__name__}"
+            )
         return answer
 
-    def __enter__(self) -> Host:
+    def __enter__(self) -> InviterConnection:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -101,7 +107,7 @@ class Host:
 
 
 def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
-    """What one invitation is answered with, and the fingerprint for its token. The key is in no file."""
+    """Create the TLS context and certificate fingerprint for an invitation. The key is never written to disk."""
     pem = issue(*make_ca("Pacekeeper invitation"), name, server=True)
     held = os.memfd_create("certificate")
     try:
@@ -115,11 +121,11 @@ def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
     return context, fingerprint_of(ssl.PEM_cert_to_DER_cert(pem[pem.index(b"-----BEGIN CERT") :].decode("ascii")))
 
 
-def connect(address: str, port: int, token: JoinToken) -> Host:
-    """Reach the node that printed the token. Raises OSError, and NotTrusted before anything is sent to another one."""
+def connect(address: str, port: int, token: JoinToken) -> InviterConnection:
+    """Connect to the node that issued a token. Raises OSError, or NotTrusted if its certificate does not match."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the fingerprint says more than any CA
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # The fingerprint is checked below.
     bare = socket.create_connection((address, port), CONNECT_S)
     try:
         secured = context.wrap_socket(bare)
@@ -128,5 +134,8 @@ def connect(address: str, port: int, token: JoinToken) -> Host:
         raise
     if fingerprint_of(secured.getpeercert(binary_form=True) or b"") != token.fingerprint:
         secured.close()
-        raise NotTrusted(f"what answers at {address}, port {port}, is not the node that printed this token")
-    return Host(secured)
+        raise NotTrusted(
+            f"the server at {address}, port {port}, did not issue this token. Use the exact command that "
+            "'crm cluster add' printed"
+        )
+    return InviterConnection(secured)

@@ -1,4 +1,4 @@
-"""Who may come in with a token: one node, once, within its time. Pure."""
+"""The state of a join invitation, which admits one node before it expires. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -7,22 +7,24 @@ import math
 from typing import Literal
 
 Kind = Literal["member", "remote", "guest"]
-"""What a machine is invited to become."""
+"""The type of node that a machine is invited to become."""
 TRIES = 5
-"""So many wrong secrets end an invitation. None is guessed in a million years; whoever tries is to be seen."""
+"""The number of wrong secrets that cancels an invitation. Guessing is infeasible, but attempts should be noticed."""
 
 
 class Invitation:
-    """One token, from its making to its end.
+    """Tracks the validity and use of one join token.
 
-    The secret counts as used when the node is a member, not when it is shown: a join that was interrupted can be begun
-    again. But from the first moment at which the members learned of a node, no other name may come with it.
+    The token is consumed only when the node has become a member, so that an interrupted join can be repeated. Once a
+    node has been announced to the members, the token is valid only for that node's name.
     """
 
     def __init__(self, secret: bytes, until: float, name: str = "", kind: Kind = "member") -> None:
-        """`name`: the only node that may come; empty: any. `until`: the last moment, in seconds of any clock.
+        """Create an invitation to join the cluster.
 
-        A machine that only runs services is given the name, whatever it calls itself.
+        It expires at `until`, in seconds on the caller's clock. For a full cluster node, a non-empty `name` means that
+        only the host of that name may use it. A remote or guest node is given `name` as its node name, whatever its
+        host name.
         """
         self.kind = kind
         self._secret = secret
@@ -30,49 +32,55 @@ class Invitation:
         self._name = name if kind == "member" else ""
         self.remote_name = "" if kind == "member" else name
         self._tries = TRIES
-        self._inside = ""
-        """Who is being let in at the moment."""
+        self._joining = ""
+        """The name of the machine that is currently joining."""
         self.joined = ""
         """The node that has become a member."""
 
-    def knock(self, secret: bytes, name: str, now: float) -> str:
-        """Somebody shows a secret: empty where he may come in, else the reason that he is told."""
+    def begin_attempt(self, secret: bytes, name: str, now: float) -> str:
+        """Validate a join attempt. Return an empty string if it may proceed, or else the reason for rejecting it."""
         if not hmac.compare_digest(secret, self._secret):
             self._tries = max(0, self._tries - 1)
-            return "the token is wrong, or was for another invitation: 'crm cluster add' makes a new one"
+            return (
+                "the token is wrong or belongs to another invitation. Run 'crm cluster add' on a member to "
+                "get a new one"
+            )
         if self.joined:
-            return f"the token was used by {self.joined}: 'crm cluster add' makes a new one"
+            return f"the token was already used by {self.joined}. Run 'crm cluster add' on a member to get a new one"
         if self.ended(now):
-            return "the token is no more valid: 'crm cluster add' makes a new one"
-        if self._inside:
-            return f"{self._inside} is joining with this token at the moment: try again when that is over"
+            return "the token is no longer valid. Run 'crm cluster add' on a member to get a new one"
+        if self._joining:
+            return f"{self._joining} is currently joining with this token. Try again when that attempt has ended"
         if self._name and name != self._name:
-            return f"the token is for the node {self._name}, and this machine is called {name}"
-        self._inside = name
+            return f"the token is for node {self._name}, but this machine is named {name}"
+        self._joining = name
         return ""
 
     def admit(self) -> None:
-        """The members are about to learn of the node that is inside."""
-        assert self._inside, "somebody is inside"
-        self._name = self._inside
+        """Restrict the join token to the node that is now joining, so that no other machine can use it.
 
-    def left(self, is_member: bool) -> None:
-        """The node that was inside is gone, or is done."""
-        assert self._inside, "somebody was inside"
+        Call this before the members are told about the node.
+        """
+        assert self._joining, "a node must be in the process of joining with this invitation"
+        self._name = self._joining
+
+    def end_attempt(self, is_member: bool) -> None:
+        """Record the end of the current join attempt, and consume the token if it succeeded."""
+        assert self._joining, "a node must be in the process of joining with this invitation"
         if is_member:
-            self.joined = self._inside
-        self._inside = ""
+            self.joined = self._joining
+        self._joining = ""
 
     def withdraw(self) -> None:
-        """Nobody is to come any more; who is inside may go on."""
+        """Withdraw the invitation, so that new join attempts are rejected. A join that is in progress may finish."""
         self._until = -math.inf
 
     def ended(self, now: float) -> str:
-        """Why nobody can come in any more; empty while somebody can, or is inside."""
-        if self._inside:
+        """Return why the invitation has ended, or an empty string while it is valid or a join is in progress."""
+        if self._joining:
             return ""
         if self.joined:
             return f"{self.joined} has joined"
         if not self._tries:
-            return f"{TRIES} wrong tokens were shown"
-        return "its time is over" if now >= self._until else ""
+            return f"{TRIES} wrong tokens were received"
+        return "it expired or was withdrawn" if now >= self._until else ""

@@ -1,4 +1,4 @@
-"""Waiting for one new node, on a member: the port, and who comes to it."""
+"""The TCP server on a member that waits for an invited node to join."""
 
 from __future__ import annotations
 
@@ -14,47 +14,49 @@ import time
 from collections.abc import Callable, Iterator
 
 from crmd.client import ClientError
-from host.joining.cluster_side import ClusterSide
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
+from host.joining.inviting_node_session import JoinSession
+from host.joining.member_admission import MemberAdmission
 from host.joining.membership_lock import MembershipLock
-from host.joining.messages import PROTOCOL, Knock, Machine, Refused
-from host.joining.remote_side import RemoteSide
-from host.joining.remote_visit import RemoteVisit
+from host.joining.messages import PROTOCOL, Knock, Refused
+from host.joining.remote_node_admission import RemoteAdmission
+from host.joining.remote_node_session import RemoteJoinSession
+from host.joining.repeated_join import MembershipConfirmation
 from host.joining.token import SECRET_BYTES, JoinToken
-from host.joining.visit import Visit
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from ipc.modes import make_directory
-from manage.backend import LiveBackend
-from manage.ground.failure import Failure, in_words
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import make_directory
+from manage.cib_backend import LiveBackend
+from manage.common.tool_error import Failure, format_os_error
 
 PORTS = 16
-"""So many invitations can be open at a time, each on a port of its own."""
-KNOCK_S = 10.0
-"""Until the first message is there."""
-STRANGERS_MAX = 16
+"""The maximum number of open invitations. Each uses its own port."""
+FIRST_MESSAGE_S = 10.0
+"""The timeout for a client's first message."""
+CONNECTIONS_MAX = 16
 NOTES = "invitations"
+_Session = JoinSession | RemoteJoinSession | MembershipConfirmation
 
 
 class JoinListener:
-    """One invitation, and who comes with it."""
+    """Accepts and handles connections from machines that try to join the cluster with one invitation's token."""
 
     def __init__(self, directories: NodeDirectories, invitation: Invitation, context: ssl.SSLContext) -> None:
         self._directories = directories
         self._invitation = invitation
         self._context = context
         self._one = threading.Lock()
-        self._strangers = threading.Semaphore(STRANGERS_MAX)
+        self._strangers = threading.Semaphore(CONNECTIONS_MAX)
 
     def run(self, listener: socket.socket) -> str:
-        """Let nodes in until nobody can come any more; returns why."""
+        """Accept connections until the invitation ends, and return the reason why it ended."""
         listener.settimeout(1.0)
         while not (reason := self._ended()):
             try:
                 accepted, _ = listener.accept()
             except OSError:
-                continue  # nobody came, or he is gone already
+                continue  # Timeout, or the client has already disconnected.
             if self._strangers.acquire(blocking=False):
                 threading.Thread(target=self._receive, args=(accepted,), daemon=True).start()
             else:
@@ -67,10 +69,10 @@ class JoinListener:
 
     def _receive(self, accepted: socket.socket) -> None:
         try:
-            accepted.settimeout(KNOCK_S)
+            accepted.settimeout(FIRST_MESSAGE_S)
             with contextlib.suppress(OSError, ValueError), self._context.wrap_socket(accepted, server_side=True) as tls:
                 visitor = JoinConnection(tls)
-                knock = visitor.hear(KNOCK_S)
+                knock = visitor.receive(FIRST_MESSAGE_S)
                 if isinstance(knock, Knock):
                     self._let_in(visitor, knock)
         finally:
@@ -80,21 +82,26 @@ class JoinListener:
     def _let_in(self, visitor: JoinConnection, knock: Knock) -> None:
         name = knock.machine.name
         with self._one:
-            refusal = self._invitation.knock(knock.secret, name, time.monotonic())
+            refusal = self._invitation.begin_attempt(knock.secret, name, time.monotonic())
         if refusal:
             _log(f"{name!r} ({visitor.address}) was refused: {refusal}")
             visitor.answer(Refused(refusal))
             return
-        visit = self._visit(visitor, knock.machine)
+        visit = self._visit(visitor, knock)
         try:
             if knock.protocol != PROTOCOL:
-                visitor.answer(Refused("it can't join with its version: install that of the cluster's nodes"))
+                visitor.answer(
+                    Refused(
+                        "this Pacekeeper version uses an incompatible join protocol. Install the same version "
+                        "as on the cluster nodes"
+                    )
+                )
             else:
                 visit.run()
         except OSError as error:
             # Without an answer, the new machine would suspect its firewall.
-            _log(f"{name} ({visitor.address}): {in_words(error)}")
-            visitor.answer(Refused(f"the join failed on {os.uname().nodename}: {in_words(error)}"))
+            _log(f"{name} ({visitor.address}): {format_os_error(error)}")
+            visitor.answer(Refused(f"the join failed on {os.uname().nodename}: {format_os_error(error)}"))
         except (Failure, ClientError) as error:
             _log(f"{name} ({visitor.address}): {error.text}")
             visitor.answer(Refused(" ".join((error.text, *error.details))))
@@ -102,39 +109,44 @@ class JoinListener:
             self._end(visit)
             _log(f"{name} ({visitor.address}) {'has joined' if visit.is_member else 'has not joined'}")
 
-    def _visit(self, visitor: JoinConnection, machine: Machine) -> Visit | RemoteVisit:
-        kind, name = self._invitation.kind, self._invitation.remote_name
+    def _visit(self, visitor: JoinConnection, knock: Knock) -> _Session:
+        kind, name, machine = self._invitation.kind, self._invitation.remote_name, knock.machine
+        if knock.proof:
+            return MembershipConfirmation(self._directories, visitor, knock, name)
         if kind == "member":
             lock = MembershipLock(f"the join of {machine.name}")
-            return Visit(ClusterSide(self._directories), visitor, machine, self._admit, lock)
-        cluster = RemoteSide(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
-        return RemoteVisit(cluster, visitor, machine)
+            return JoinSession(MemberAdmission(self._directories), visitor, machine, self._admit, lock)
+        cluster = RemoteAdmission(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
+        return RemoteJoinSession(cluster, visitor, machine)
 
-    def _end(self, visit: Visit | RemoteVisit) -> None:
+    def _end(self, visit: _Session) -> None:
         try:
-            if isinstance(visit, Visit):
+            if isinstance(visit, JoinSession):
                 visit.end()
         except (Failure, ClientError) as error:
             _log(error.text)
         finally:
             with self._one:
-                self._invitation.left(visit.is_member)
+                self._invitation.end_attempt(visit.is_member)
 
     def _admit(self) -> None:
         with self._one:
             self._invitation.admit()
 
 
-def hold_open(
+def serve_invitation(
     directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None], kind: Kind = "member"
 ) -> None:
-    """Wait so long for a node, or for the one that is named. `tell` hears port and token. Raises Failure."""
+    """Create an invitation to join the cluster, and accept join attempts for up to `seconds`.
+
+    The callback `tell` receives the listening port and the join token. Raises Failure.
+    """
     syslog.openlog("pacekeeper-join", syslog.LOG_PID, syslog.LOG_DAEMON)
     context, fingerprint = server_side(os.uname().nodename)
     secret = os.urandom(SECRET_BYTES)
     with _listen() as listener:
         port = listener.getsockname()[1]
-        with _noted(directories, port):
+        with _pid_file(directories, port):
             invitation = Invitation(secret, time.monotonic() + seconds, name, kind)
             signal.signal(signal.SIGTERM, lambda *_: invitation.withdraw())
             tell(port, JoinToken(fingerprint, secret).text)
@@ -142,19 +154,22 @@ def hold_open(
 
 
 def _listen() -> socket.socket:
-    """Raises Failure."""
+    """Listen on the first free invitation port. Raises Failure if there is none."""
     for port in range(PORT_DEFAULT, PORT_DEFAULT + PORTS):
         with contextlib.suppress(OSError):
             if socket.has_dualstack_ipv6():
                 return socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
             return socket.create_server(("", port))
     text = f"no TCP port from {PORT_DEFAULT} to {PORT_DEFAULT + PORTS - 1} is free"
-    raise Failure(exit_codes.UNAVAILABLE, f"{text}: 'crm cluster add --withdraw' ends invitations that were not used")
+    raise Failure(exit_codes.UNAVAILABLE, f"{text}. Run 'crm cluster add --withdraw' to cancel unused invitations")
 
 
 @contextlib.contextmanager
-def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
-    """Let `open_gates` find this process; the lock on the file says that it still runs."""
+def _pid_file(directories: NodeDirectories, port: int) -> Iterator[None]:
+    """Create and lock a PID file for the duration of a `with` block.
+
+    It lets other commands find this process, which serves a join invitation.
+    """
     path = directories.run / NOTES / str(port)
     make_directory(path.parent, 0o700)
     with path.open("w") as note:
@@ -167,8 +182,8 @@ def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
             path.unlink(missing_ok=True)
 
 
-def open_gates(directories: NodeDirectories) -> list[int]:
-    """The processes that wait for new nodes."""
+def listener_pids(directories: NodeDirectories) -> list[int]:
+    """Return the PIDs of the processes that serve open invitations."""
     found = []
     for path in sorted((directories.run / NOTES).glob("*")):
         with contextlib.suppress(OSError, ValueError), path.open() as note:

@@ -10,9 +10,12 @@ from msgspec.structs import replace
 from heartbeat.config.ha_cf_values import duration
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import FilesTaken, RingNow
-from manage.drill.votes import Votes
+from manage.drill.quorum import Votes
 
-_COLD_START = "undo the change, or make it on all nodes and run 'crm cluster stop --all; crm cluster start --all'"
+_COLD_START = (
+    "undo the change, or make it on all nodes and run 'crm cluster stop --all; crm cluster start --all', "
+    "which interrupts all services"
+)
 _RING_IDENTITY = ("totem.crypto_", "totem.secauth", "totem.cluster_name", "totem.transport", "totem.config_version")
 """A starting Corosync must agree with the running ones on these settings."""
 
@@ -32,14 +35,14 @@ class ClusterFacts(Struct, frozen=True):
 
 
 def rings_in(trials: Mapping[str, FilesTaken]) -> dict[str, RingNow]:
-    """Return the state of Corosync by member."""
+    """Extract each member's Corosync state from the results of a dry-run reload, keyed by node name."""
     return {node: trial.now.ring for node, trial in trials.items() if trial.now and trial.now.ring}
 
 
 def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync: bool) -> list[str]:
-    """Return the reasons against restarting `nodes` together.
+    """Return the reasons why it is unsafe to restart `nodes` at the same time.
 
-    `with_corosync`: Corosync is restarted too, and all the nodes stop before any of them starts.
+    Set `with_corosync` if Corosync is restarted too, in which case all the nodes stop before any of them starts.
     """
     rings = rings_in(facts.trials)
     voting = {*facts.members, *(name for ring in rings.values() for name in ring.ring)}
@@ -50,7 +53,7 @@ def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync:
     for node in (name for name in nodes if name in facts.trials):
         trial = facts.trials[node]
         if not trial.ok and trial.now is not None:  # without `now`, the node merely did not answer
-            risks += (f"{node} could not start again: {problem}" for problem in trial.problems)
+            risks += (f"{node} would fail to restart: {problem}" for problem in trial.problems)
         risks += trial.restart_risks if is_cold_start else file_risks(facts.trials, node)
         if with_corosync and node in rings:
             risks += _corosync_risks(rings, node, is_cold_start=is_cold_start)
@@ -62,20 +65,22 @@ def _quorum_risks(facts: ClusterFacts, voting: set[str], nodes: set[str]) -> Ite
     staying = [name for name in voters if name in voting - nodes]
     absent = ", ".join(name for name in voters if name not in voting | nodes)
     if staying:
-        if voting & nodes and not facts.votes.suffice(staying, voting, voters):
+        if voting & nodes and not facts.votes.has_quorum(staying, voting, voters):
             offline = ", ".join(name for name in voters if name not in voting)
             advice = f"start {offline} first" if offline else "restart fewer nodes at a time, or add a quorum device"
             yield f"{', '.join(staying)} would lose quorum during the restart: {advice}"
     elif absent:
         returning = [name for name in voters if name in nodes]
         fresh = replace(facts.votes, shrinks=False, tie_breakers=())  # these rules keep quorum, but never grant it
-        if facts.wait_for_all or not fresh.suffice(returning, voters, voters):
+        if facts.wait_for_all or not fresh.has_quorum(returning, voters, voters):
             why = " (wait_for_all)" if facts.wait_for_all else ""
             yield f"there would be no quorum after the restart{why}, and no service would run: start {absent} first"
 
 
 def file_risks(trials: Mapping[str, FilesTaken], node: str) -> Iterator[str]:
-    """Yield the reasons why `node` must not restart with its ha.cf and authkeys while the other members run."""
+    """Yield the reasons why it is unsafe to restart `node` with the ha.cf and authkeys now on its disk, while the other
+    members keep running.
+    """
     yield from trials[node].restart_risks
     if conflict := key_conflicts(trials).get(node):
         yield f"{conflict}: {ADVICE}"
@@ -85,7 +90,7 @@ def file_risks(trials: Mapping[str, FilesTaken], node: str) -> Iterator[str]:
         if peer == node or not (new and running):
             continue
         if _stream_ports(new).isdisjoint(_stream_ports(running)):
-            yield f"{node} would use another TCP port than {peer}, and could not connect to it: {_COLD_START}"
+            yield f"{node} would use a different TCP port from {peer} and could not connect to it: {_COLD_START}"
         if "deadtime" in new and (_beats_too_slowly(new, running) or _beats_too_slowly(running, new)):
             yield f"keepalive and deadtime in ha.cf on {node} would make it lose contact with {peer}: {_COLD_START}"
 
@@ -101,7 +106,7 @@ def _beats_too_slowly(sender: Mapping[str, str], receiver: Mapping[str, str]) ->
 def _corosync_risks(rings: Mapping[str, RingNow], node: str, *, is_cold_start: bool) -> Iterator[str]:
     ring = rings[node]
     if not ring.conf:
-        yield f"Corosync could not start again on {node}: {ring.trouble}"
+        yield f"Corosync would fail to restart on {node}: {ring.trouble}"
         return
     if ring.is_encrypted and (others := [name for name, each in rings.items() if each.conf and each.key != ring.key]):
         yield f"Corosync's key file differs between {node} and {', '.join(others)}: run 'crm cluster rotate-key'"

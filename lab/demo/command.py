@@ -1,4 +1,4 @@
-"""The command line of the demo: chooses the stage, plays the story, tells it, and cleans up whatever happens."""
+"""The demo's command line: sets up a cluster, runs the scenario, prints the results and cleans up."""
 
 import argparse
 import sys
@@ -9,25 +9,25 @@ import msgspec
 
 from lab.console import is_installed
 from lab.demo.interrupts import Interrupts
-from lab.demo.stage import NamespaceStage
-from lab.demo.story import Demo, DemoSite, play, short
-from lab.loopback import LoopbackStage
+from lab.demo.namespace_cluster import NamespaceDemo
+from lab.demo.scenario import Demo, DemoSite, run_demo, short
+from lab.loopback import LoopbackDemo
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError
 
 LOG_TAIL = 3000
-"""Characters of each node's log that are shown when something went wrong."""
+"""The number of characters of each node's log that are printed after an error."""
 
 
 def main(interrupts: Interrupts) -> int:
-    """Play the demo; 0 when everything happened, 130 after Ctrl-C, 1 otherwise."""
+    """Run the demo. Return 0 on success, 130 if interrupted, and 1 on failure."""
     options = _options()
     stage: DemoSite | None = None
     kept = False
     try:
         interrupts.check()
-        stage = _stage(options, _say(options))
-        story = play(stage, _say(options), interrupts.check)
+        stage = _create_site(options, _progress_printer(options))
+        story = run_demo(stage, _progress_printer(options), interrupts.check)
         interrupts.check()
         sys.stdout.write(as_json(story) + "\n" if options.json else "\n" + as_text(story))
         sys.stdout.flush()
@@ -39,7 +39,7 @@ def main(interrupts: Interrupts) -> int:
     except KeyboardInterrupt:
         return _interrupted()
     except Exception as error:
-        if interrupts.came:  # a command that the same Ctrl-C ended
+        if interrupts.received:  # The same Ctrl-C killed a child command.
             return _interrupted()
         if not isinstance(error, LabError | TimeoutError):
             raise
@@ -52,29 +52,37 @@ def main(interrupts: Interrupts) -> int:
 
 
 def _console(stage: DemoSite) -> str:
-    """How to look at it with a browser, or why not."""
+    """Return instructions for opening the web console, or the reason why it is unavailable."""
     if not is_installed():
-        return "For its web console: pip install 'pacekeeper[console]'\n"
+        return "To use the web console, run: pip install 'pacekeeper[console]'\n"
     try:
         found = stage.console(stage.nodes[0])
     except LabError as error:
-        return f"Its web console does not answer: {error}\n"
+        return f"The web console is not responding: {error}\n"
     return (
-        "\nIts web console, for a browser on this machine. The address lets you in within a minute;\n"
-        f"./run lab console node1 prints another one:\n  {found}\n"
+        "\nTo use the web console, open this URL in a browser on this machine within one minute.\nFor a "
+        f"new URL, run './run lab console node1'.\n  {found}\n"
     )
 
 
 def _options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="./run demo", description="A cluster on this machine: failover and failback.")
-    parser.add_argument("--json", action="store_true", help="print one JSON object and nothing else")
-    parser.add_argument("--keep", action="store_true", help="leave the cluster running, for ./run lab")
-    parser.add_argument("--loopback", action="store_true", help="play on loopback addresses even as root")
+    parser = argparse.ArgumentParser(
+        prog="./run demo", description="Demonstrate failover and failback with a two-node cluster on this machine."
+    )
+    parser.add_argument(
+        "--json", action="store_true", help="print the results as one JSON object, without progress messages"
+    )
+    parser.add_argument(
+        "--keep", action="store_true", help="leave the cluster running afterwards; manage it with './run lab'"
+    )
+    parser.add_argument(
+        "--loopback", action="store_true", help="use loopback addresses even if network namespaces are available"
+    )
     parser.add_argument("--example", type=lambda text: Path(text).resolve(), required=True, help=argparse.SUPPRESS)
     return parser.parse_args()
 
 
-def _say(options: argparse.Namespace) -> Callable[[str], None]:
+def _progress_printer(options: argparse.Namespace) -> Callable[[str], None]:
     def say(line: str) -> None:
         if not options.json:
             sys.stdout.write(line + "\n")
@@ -88,14 +96,14 @@ def _interrupted() -> int:
     return 130
 
 
-def _stage(options: argparse.Namespace, say: Callable[[str], None]) -> DemoSite:
-    reason = "as asked" if options.loopback else available()
-    stage: DemoSite = LoopbackStage(options.example) if reason else NamespaceStage(options.example)
+def _create_site(options: argparse.Namespace, say: Callable[[str], None]) -> DemoSite:
+    reason = "requested with --loopback" if options.loopback else available()
+    stage: DemoSite = LoopbackDemo(options.example) if reason else NamespaceDemo(options.example)
     if reason:
-        why = reason if options.loopback else f"no network namespaces: {reason}"
-        say(f"Playing on loopback addresses ({why}).")
+        why = reason if options.loopback else f"network namespaces are unavailable: {reason}"
+        say(f"Running on loopback addresses ({why}).")
     if stage.left_out:
-        say("What this leaves out:")
+        say("Limitations of this setup:")
         for line in stage.left_out:
             say(f"  - {line}")
     return stage
@@ -111,11 +119,11 @@ def _logs(stage: DemoSite) -> str:
     return text
 
 
-# How the demo is told: for people as text, for programs as one JSON object.
+# Output formats
 
 
 def as_text(story: Demo) -> str:
-    """The three moments as crm_mon shows them, then the measured moves."""
+    """Format the three crm_mon snapshots, followed by a table of the measured times."""
     parts = []
     for moment in story.moments:
         parts.append(f"--- {moment.name} " + "-" * (72 - len(moment.name)))
@@ -126,13 +134,13 @@ def as_text(story: Demo) -> str:
         f"{_ms(move.declared_dead_ms):>16}{_ms(move.vip_ms):>10}{_ms(move.started_ms):>10}"
         for move in story.moves
     ]
-    parts.append("\noutage: as a client saw it that opens a new connection every 20 ms;")
-    parts.append("the other times count from the cause.")
+    parts.append("\nThe outage is measured by a client that opens a new connection every 20 ms.")
+    parts.append("The other times are measured from the event in the first column.")
     return "\n".join(parts) + "\n"
 
 
 def as_json(story: Demo) -> str:
-    """One object: moves and moments."""
+    """Format the results as a JSON object with the keys `moves` and `moments`."""
     return msgspec.json.encode(
         {
             "moves": story.moves,

@@ -1,4 +1,4 @@
-"""Reads a request from standard input, and writes a line for each answer: see `manage.drill.random_messages`."""
+"""Reads a drill request from standard input and writes JSON lines, as defined in `manage.drill.random_messages`."""
 
 from __future__ import annotations
 
@@ -11,36 +11,36 @@ from collections.abc import Iterator
 import msgspec
 
 from cib.errors import CibError
-from lab.drill.messaging import NothingToPlay
 from lab.drill.model import ClusterModel
-from lab.drill.seed import play_seed
+from lab.drill.runner import simulate_seed
+from lab.drill.stack_settings import CannotSimulate
 from manage.drill.random_messages import Answer, Model, Request, Unplayable
 
-IN_VAIN_MAX = 5
-"""After so many seeds in a row in which nothing comes up, no more are played."""
+EMPTY_SEEDS_MAX = 5
+"""The drill ends early after this many consecutive seeds without a fault or a finding."""
 _HOUR_MS = 3_600_000
 
 
 def answers(request: Request) -> Iterator[Answer]:
-    """The same request gets the same ones."""
+    """Yield a description of the model, then the result of each seed. The output depends only on the request."""
     try:
         model = ClusterModel(request)
-    except (NothingToPlay, CibError) as error:
-        yield Unplayable(f"this can't be played: {error}")
+    except (CannotSimulate, CibError) as error:
+        yield Unplayable(f"cannot simulate this cluster: {error}")
         return
     yield Model(tuple(model.played), tuple(model.left_out))
     lasted_ms = in_vain = 0
     for seed in itertools.count(request.seed):
-        played = play_seed(model, seed, whole=not request.hours)
+        played = simulate_seed(model, seed, whole=not request.hours)
         yield played
         lasted_ms += played.lasted_ms
         in_vain = 0 if played.faults or played.findings else in_vain + 1
-        if lasted_ms >= request.hours * _HOUR_MS or in_vain == IN_VAIN_MAX:
+        if lasted_ms >= request.hours * _HOUR_MS or in_vain == EMPTY_SEEDS_MAX:
             return
 
 
 def main() -> None:
-    """It may run on a node, whose daemons go first."""
+    """Serve one request at low priority, because the drill may share a machine with the cluster daemons."""
     os.nice(10)
     gc.set_threshold(20_000)
     for answer in answers(msgspec.json.decode(sys.stdin.buffer.read(), type=Request)):

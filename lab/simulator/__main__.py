@@ -1,4 +1,4 @@
-"""Run seeds from the command line.
+"""Runs simulator seeds from the command line.
 
 usage: python -m lab.simulator [--seeds N | --seed S] [--seconds T] [--verbose] [--jobs J] [--record FILE]
 """
@@ -28,45 +28,49 @@ from lab.simulator.runner import (
 )
 from lab.simulator.scenario import (
     COMBINED,
-    OF_HISTORIES,
-    OF_MANY,
+    LARGE_CLUSTER_SEEDS,
+    LINEARIZABILITY_SEEDS,
     ON_COROSYNC,
     SEEDS,
 )
 
 PROGRESS_S = 300
-"""Time between two words about how far a long run is."""
+"""The interval between progress messages."""
 
 
 def main() -> int:
-    """0 when every promise held in every seed and everything that must be reached was."""
-    parser = argparse.ArgumentParser(prog="python -m lab.simulator", description="Seeds of the cluster simulator.")
-    parser.add_argument("--seed", type=int, help="run this seed only, and show its trace with --verbose")
-    parser.add_argument("--seeds", type=int, default=100, help="how many fresh seeds (default 100)")
+    """Return 0 if no seed violated an invariant and the seeds covered all required events."""
+    parser = argparse.ArgumentParser(
+        prog="python -m lab.simulator", description="Simulate clusters under random faults."
+    )
+    parser.add_argument("--seed", type=int, help="run only this seed; add --verbose to print its trace")
+    parser.add_argument("--seeds", type=int, default=100, help="number of random seeds to run (default: 100)")
     kinds = parser.add_mutually_exclusive_group()
     for option, among, what in (
-        ("--many", OF_MANY, "3 to 30 nodes that stand still now and then"),
-        ("--combined", COMBINED, "the campaign, which combine all features"),
-        ("--corosync", ON_COROSYNC, "the second engine, on a played Corosync"),
-        ("--histories", OF_HISTORIES, "clients that write and read at the same time"),
+        ("--many", LARGE_CLUSTER_SEEDS, "3 to 30 nodes that stall occasionally"),
+        ("--combined", COMBINED, "random combinations of all features"),
+        ("--corosync", ON_COROSYNC, "a simulated Corosync as the cluster stack"),
+        ("--histories", LINEARIZABILITY_SEEDS, "concurrent clients that write and read the CIB"),
     ):
-        kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"seeds of {what}")
+        kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"run seeds with {what}")
     for option, feature, what in (
         ("--journeys", "migration", "live migration"),
         ("--remotes", "remote", "remote nodes"),
     ):
         kinds.add_argument(
-            option, dest="feature", action="store_const", const=feature, help=f"combined seeds with {what}"
+            option, dest="feature", action="store_const", const=feature, help=f"run combined seeds with {what}"
         )
-    parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
-    parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
+    parser.add_argument("--seconds", type=float, help="start no new seed after this many seconds")
+    parser.add_argument("--jobs", type=int, default=2, help="number of parallel processes (default: 2)")
     parser.add_argument("--verbose", action="store_true", help="print the trace")
-    parser.add_argument("--record", type=Path, help="keep each result in this file; those that it has count as done")
+    parser.add_argument(
+        "--record", type=Path, help="append results to this file; results already in it count towards --seeds"
+    )
     options = parser.parse_args()
     if options.seed is not None:
         result = run_seed(options.seed, verbose=options.verbose)
         sys.stdout.write("".join(f"{line}\n" for line in result.lines))
-        sys.stdout.write(f"seed {result.seed}: {result.broken or 'all promises held'} (trace {result.digest})\n")
+        sys.stdout.write(f"seed {result.seed}: {result.broken or 'all invariants held'} (trace {result.digest})\n")
         return 1 if result.broken else 0
     results = recorded(options.record) if options.record else []
     count = max(0, options.seeds - len(results))
@@ -77,7 +81,7 @@ def main() -> int:
 
 
 def fresh(count: int, among: range = range(SEEDS)) -> list[int]:
-    """Seeds that nobody has tried yet, of every kind."""
+    """Return `count` random seeds from a range."""
     return [random.SystemRandom().choice(among) for _ in range(count)]
 
 
@@ -88,21 +92,21 @@ def fresh_with(feature: str, count: int) -> list[int]:
 
 
 def recorded(record: Path) -> list[SeedResult]:
-    """What earlier runs have kept, a line for each seed."""
+    """Read the results that earlier runs saved with `--record`."""
     rows = msgspec.json.Decoder().decode_lines(record.read_bytes()) if record.exists() else []
     return [SeedResult(**{**row, "reached": Counter(row["reached"])}) for row in rows]
 
 
 def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Path | None = None) -> list[SeedResult]:
-    """Run seeds in several processes; stops early when the time is over.
+    """Run seeds in parallel processes until all are done or the time limit expires.
 
-    Thousands of them take hours: a broken promise is told on standard error at once, and now and then how far it is.
+    A run can take hours, so failures and progress are printed to standard error as they occur.
     """
     deadline = time.monotonic() + seconds if seconds is not None else None
     next_word = time.monotonic() + PROGRESS_S
     results: list[SeedResult] = []
     waiting = iter(seeds)
-    with ProcessPoolExecutor(jobs, get_context("fork"), collect_seldom) as pool:
+    with ProcessPoolExecutor(jobs, get_context("fork"), tune_garbage_collector) as pool:
         running: set[Future[SeedResult]] = set()
         while True:
             while len(running) < jobs and (deadline is None or time.monotonic() < deadline):
@@ -119,33 +123,38 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
                     with record.open("ab") as file:
                         file.write(msgspec.json.encode(result) + b"\n")
                 if result.broken:
-                    sys.stderr.write(told(result))
+                    sys.stderr.write(describe_failure(result))
             if time.monotonic() > next_word:
                 next_word = time.monotonic() + PROGRESS_S
-                sys.stderr.write(f"{len(results)} seeds done, {len(failures(results))} broke a promise\n")
+                sys.stderr.write(f"{len(results)} seeds done, {len(failures(results))} failed\n")
 
 
-def collect_seldom() -> None:
-    """In a process that only runs seeds: a run makes many small values and few cycles, and looking for these after
-    every 700 of them is a fifth of its time."""
+def tune_garbage_collector() -> None:
+    """Make garbage collection less frequent in a worker process.
+
+    A run creates many small objects but few cycles, so the default threshold costs a fifth of its time.
+    """
     gc.freeze()
     gc.set_threshold(50_000, 20, 50)
 
 
 def run_and_collect(seed: int) -> SeedResult:
-    """A cluster is one large cycle. Left to pile up, hundreds of megabytes of them slow the next ones down."""
+    """Run a seed, then collect its cluster.
+
+    Uncollected clusters would use hundreds of megabytes and slow later seeds.
+    """
     result = run_seed(seed)
     gc.collect()
     return result
 
 
 def failures(results: list[SeedResult]) -> list[SeedResult]:
-    """The seeds that broke a promise."""
+    """Return the results of the seeds that failed."""
     return [result for result in results if result.broken]
 
 
 def unreached(results: list[SeedResult]) -> list[str]:
-    """What no seed reached although a good run does."""
+    """Return the required events that occurred in none of the seeds."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
     if results and all(result.seed in COMBINED for result in results):
         drawn = {feature for result in results for feature in features.present(result.seed)}
@@ -153,25 +162,25 @@ def unreached(results: list[SeedResult]) -> list[str]:
         return [name for name in wanted if not total[name]]
     if results and all(result.seed in ON_COROSYNC for result in results):
         return [name for name in REACHED_ON_COROSYNC if not total[name]]
-    if results and all(result.seed in OF_HISTORIES for result in results):
+    if results and all(result.seed in LINEARIZABILITY_SEEDS for result in results):
         return [name for name in REACHED_IN_STORMS if not total[name]]
     return [name for name in MUST_BE_REACHED if not total[name]]
 
 
 def summary(results: list[SeedResult]) -> str:
-    """What was run, what was reached, what failed and how to see it again."""
+    """Format a report of the event counts, missing coverage and failed seeds."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
     minutes = sum(result.virtual_ms for result in results) / 60_000
     lines = [f"{len(results)} seeds, {minutes:.0f} virtual minutes, {total['faults']} faults"]
     lines += [f"  {name:40}{count}" for name, count in sorted(total.items()) if name not in ("seeds", "faults")]
     lines += [f"not reached: {name}" for name in unreached(results)]
-    return "\n".join(lines) + "\n" + "".join(map(told, failures(results)))
+    return "\n".join(lines) + "\n" + "".join(map(describe_failure, failures(results)))
 
 
-def told(broken: SeedResult) -> str:
-    """What broke, and how to see it again."""
+def describe_failure(broken: SeedResult) -> str:
+    """Describe a failed seed and the command that replays it."""
     again = f".venv/bin/python -m lab.simulator --seed {broken.seed} --verbose"
-    return f"seed {broken.seed}: {broken.broken}\n  see it again: {again}\n"
+    return f"seed {broken.seed}: {broken.broken}\n  to replay it, run: {again}\n"
 
 
 if __name__ == "__main__":

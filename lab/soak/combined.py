@@ -5,11 +5,11 @@ from pathlib import Path
 from lab.namespaces import containers
 from lab.namespaces.lab import AGENTS, boottime
 from lab.namespaces.node import Node
-from lab.namespaces.remote_machines import DAEMON, add_machine
+from lab.namespaces.remote_nodes import DAEMON, add_machine
 from lab.soak import ledger
-from lab.soak.client import PATIENCE_S, noted
+from lab.soak.client import PATIENCE_S, read_acknowledged
+from lab.soak.cluster import MARKERS, SERVICE, Site
 from lab.soak.report import Writes
-from lab.soak.site import MARKERS, SERVICE, Site
 
 REMOTE = "remote1"
 GUEST = "guest"
@@ -19,7 +19,10 @@ AGENT = "/usr/lib/ocf/resource.d/lab/Ledger"
 
 
 class CombinedSite(Site):
-    """The guest and the bundle can run on every node. Each has a client that records its acknowledged writes."""
+    """A soak cluster with a guest and a bundle that can run on every node.
+
+    Each has a client that records its acknowledged writes.
+    """
 
     def _write_files(self) -> None:
         super()._write_files()
@@ -86,13 +89,15 @@ location replica-on-remote {BUNDLE} 100: {REMOTE}
 
     def writes(self) -> dict[str, Writes]:
         return {
-            name: Writes(len(noted(self._record(name))), ledger.lost_writes(self._record(name), self._storage / name))
+            name: Writes(
+                len(read_acknowledged(self._record(name))), ledger.lost_writes(self._record(name), self._storage / name)
+            )
             for name in PORTS
         }
 
     def trouble(self) -> str:
         for service in PORTS:
-            writes = noted(self._record(service))
+            writes = read_acknowledged(self._record(service))
             if not writes or boottime() - writes[-1][1] > PATIENCE_S:
                 return f"{service} acknowledges no writes"
         if not Path(f"/proc/{self._remote.node.pid}/root/run/Logged-{MARKERS[-1]}").exists():

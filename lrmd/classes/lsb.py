@@ -1,9 +1,9 @@
-"""Class lsb: init scripts in the directories of PACEKEEPER_LSB_DIRS (colons between them), then in /etc/init.d."""
+"""The lsb class: init scripts in PACEKEEPER_LSB_DIRS (a colon-separated list) or /etc/init.d."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from ipc.markup import in_quotes, in_text
+from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import (
     AgentNotFound,
     ImmediateResult,
@@ -14,28 +14,34 @@ from lrmd.classes.agent_class import (
     paths,
     read_text,
 )
-from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK, Handover, handover, unit_of
 from lrmd.classes.systemd import GENERATED, SystemdClass
+from lrmd.classes.systemd_redirect import DESPITE_MASK, WITHOUT_REDIRECT, SystemdRedirect, detect_redirect, unit_of
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
 
 LSB_VARIABLE = "PACEKEEPER_LSB_DIRS"
 BUS = Path("/run/dbus/system_bus_socket")
 
-_OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor"}
-"""What a script's actions are called for its unit."""
+_OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor", "reload": "reload"}
+"""Maps init script actions to the corresponding unit operations."""
 
 
 def init_directories(environ: Mapping[str, str]) -> list[Path]:
-    """Where init scripts are; the first place that has one wins."""
+    """Return the directories to search for init scripts, in order of precedence."""
     return [*paths(environ.get(LSB_VARIABLE)), Path("/etc/init.d")]
 
 
 class Scripts:
-    """The scripts of some directories. One that hands its service to systemd is run as that unit."""
+    """Finds and runs the init-style scripts in a list of directories.
+
+    If a script merely redirects to systemd, the corresponding systemd unit is controlled instead.
+    """
 
     def __init__(self, directories: Sequence[Path], base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """Set up the lookup of scripts in `directories`.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         self._directories = directories
         self._base = base
         self._units = SystemdClass(base, environ)
@@ -44,48 +50,62 @@ class Scripts:
         """Whether there is a script of this name."""
         return self._script(name) is not None
 
-    def hands_over(self, name: str) -> bool:
-        """Whether there is a script of this name that has systemd run its service."""
+    def redirects_to_systemd(self, name: str) -> bool:
+        """Return whether the named script exists and redirects to systemd."""
         return self._handover(self._script(name)).hands_over
 
     def has_own_unit(self, name: str) -> bool:
-        """Whether a script hands over to a unit that is not made of it, and so needs no `status` to be monitored."""
+        """Return whether an init script redirects to a native systemd unit.
+
+        Such a service can be monitored through systemd, without the script's `status` action.
+        """
         unit = self._units.file(unit_of(name))
-        return unit is not None and not unit.parent.name.startswith(GENERATED) and self.hands_over(name)
+        return unit is not None and not unit.parent.name.startswith(GENERATED) and self.redirects_to_systemd(name)
 
     def run(self, operation: Operation, arguments: Sequence[str] = ()) -> Launch | ImmediateResult:
-        """How to run an operation; the script is called with `arguments` and the action. Raises AgentNotFound."""
+        """Return the command or immediate result for an operation. May raise `AgentNotFound`.
+
+        The script receives `arguments` followed by the action.
+        """
         agent = operation.agent
         path, unit = self._script(agent.type), unit_of(agent.type)
         action = "status" if operation.action == "monitor" else operation.action
         if path is None:
-            if action in ("stop", "status") and is_name(unit) and (drop_in.is_there(unit) or drop_in.noted(unit)):
-                return self._units.launch(_OF_UNITS[action], unit)  # an update has taken the script of what runs
+            if (
+                action in ("stop", "status")
+                and is_name(unit)
+                and (drop_in.is_there(unit) or drop_in.recorded_units(unit))
+            ):
+                return self._units.launch(_OF_UNITS[action], unit)  # An update removed the running service's script.
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if action == "meta-data":
             return ImmediateResult(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
-        if action not in (*_OF_UNITS, "reload", "restart"):
+        if action not in (*_OF_UNITS, "restart"):
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         script, found = executable(agent, path), self._handover(path)
         if found.asks and self._units.is_masked_by_package(unit):
-            # Debian's nfs-common, which stands in many a haresources: its group has to run without it.
+            # An example is Debian's nfs-common, which many haresources files list. Its group must still run.
             return ImmediateResult(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
-        hands_over = found.hands_over and not arguments  # the libraries take the first argument for the action
+        hands_over = found.hands_over and not arguments  # The libraries treat the first argument as the action.
         if hands_over and action in _OF_UNITS and has_bus():
             return self._units.launch(_OF_UNITS[action], unit, script)
+        if action == "reload" and not hands_over and "reload" not in read_text(path):
+            return ImmediateResult(OcfExit.UNIMPLEMENTED)  # Many scripts silently ignore an unknown action.
         environment = dict(self._base)
         if found.asks and self._units.is_masked(unit):
             if action not in ("stop", "status"):
-                raise AgentNotFound(agent, f"the script does nothing while {unit} is masked: `systemctl unmask {unit}`")
+                raise AgentNotFound(
+                    agent, f"the script cannot run while {unit} is masked. Run `systemctl unmask {unit}`"
+                )
             environment |= DESPITE_MASK
         elif hands_over and action == "status":
-            environment |= BY_ITSELF
+            environment |= WITHOUT_REDIRECT
         return Launch((script, *arguments, action), environment, standard=agent.standard)
 
-    def _handover(self, path: Path | None) -> Handover:
+    def _handover(self, path: Path | None) -> SystemdRedirect:
         if path is None or not drop_in.UNITS.is_dir():
-            return Handover(asks=False, hands_over=False)
-        return handover(path, self._base)
+            return SystemdRedirect(asks=False, hands_over=False)
+        return detect_redirect(path, self._base)
 
     def _script(self, name: str) -> Path | None:
         found = (each / name for each in self._directories if is_name(name) and (each / name).is_file())
@@ -93,28 +113,33 @@ class Scripts:
 
 
 class LsbClass(Scripts):
-    """Scripts that know no parameters, and are called with the action."""
+    """LSB init scripts, which take the action as their only argument and have no parameters."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """Set up the `lsb` resource class.
+
+        `base` is the environment common to all agents, and `environ` is the executor's environment.
+        """
         super().__init__(init_directories(environ), base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Give all scripts."""
+        """Yield all init scripts."""
         for directory in self._directories:
             yield from (AgentName("lsb", "", each) for each in executables(directory))
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound."""
         return self.run(operation)
 
 
 def has_bus() -> bool:
-    """Whether this node has a system bus. Scripts reach systemd without one."""
+    """Return whether this node has a D-Bus system bus.
+
+    Init scripts that redirect to systemd still work on a node that has none.
+    """
     return BUS.exists()
 
 
-# Meta-data of scripts that have none: made from the comment header that the LSB prescribes, or from nothing.
+# Scripts have no meta-data, so it is generated from their LSB comment header, if any.
 
 
 _BEGIN = "### BEGIN INIT INFO"
@@ -133,7 +158,7 @@ _ACTIONS = """\
 
 
 def read_header(script: str) -> dict[str, str]:
-    """Keywords of the header (`Provides`, `Short-Description`, …) to their values; continued lines are joined."""
+    """Parse a script's LSB header into a dictionary of keywords, joining continuation lines."""
     values: dict[str, str] = {}
     keyword = ""
     inside = False
@@ -152,7 +177,7 @@ def read_header(script: str) -> dict[str, str]:
 
 
 def metadata(name: str, script: str, standard: str) -> str:
-    """OCF meta-data XML for an init script or a version 1 script."""
+    """Return OCF meta-data XML for an init script or a Heartbeat version 1 resource script."""
     header = read_header(script)
     short = header.get("Short-Description", name)
     long = header.get("Description", short)
@@ -160,10 +185,10 @@ def metadata(name: str, script: str, standard: str) -> str:
     return f"""\
 <?xml version="1.0"?>
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
-<resource-agent name={in_quotes(name)} version="{version}">
+<resource-agent name={quote_xml_attribute(name)} version="{version}">
   <version>1.0</version>
-  <longdesc lang="en">{in_text(long)}</longdesc>
-  <shortdesc lang="en">{in_text(short)}</shortdesc>
+  <longdesc lang="en">{escape_xml_text(long)}</longdesc>
+  <shortdesc lang="en">{escape_xml_text(short)}</shortdesc>
   <parameters>
   </parameters>
   <actions>

@@ -1,4 +1,4 @@
-"""Confines this process as the first process of a container is: control groups, limits, label, namespaces, rights.
+"""Applies the cgroups, limits, security label, namespaces and credentials of a container's init to this process.
 
 Source: setns(2), capabilities(7), cgroups(7), proc_pid_attr(5).
 """
@@ -10,11 +10,11 @@ import resource
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from lrmd.containers import call_filters
-from lrmd.containers.first_process import FirstProcess
+from lrmd.containers import seccomp
+from lrmd.containers.init_process import ContainerInit
 
 _SPACES = ("cgroup", "ipc", "uts", "net", "pid", "time", "mnt", "user")
-"""In this order: in the last one there is no right to enter the others."""
+"""The namespaces in order of entry. The user namespace is last, because it removes the right to enter the others."""
 _LIMITS = range(16)
 _SET_DUMPABLE, _SET_KEEPCAPS, _CAPBSET_DROP, _SET_NO_NEW_PRIVS, _CAP_AMBIENT = 4, 8, 24, 38, 47
 _AMBIENT_RAISE = 2
@@ -24,25 +24,29 @@ _WORD = 0xFFFFFFFF
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def owner(first: FirstProcess) -> tuple[int, int]:
-    """Its user and group, as this process numbers them. Raises OSError."""
+def owner(first: ContainerInit) -> tuple[int, int]:
+    """Return the effective uid and gid of the container's init process, as seen from this process's namespace."""
     status = first.status()
     return int(status["Uid"][1]), int(status["Gid"][1])
 
 
-def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
-    """Children that are forked afterwards are in the container, and never had more rights than it. Raises OSError."""
+def confine_like(first: ContainerInit, filters: Sequence[bytes]) -> None:
+    """Apply the same namespaces and security restrictions to this process as the container's init process has.
+
+    Children forked afterwards run inside the container, with no more privileges than that init process. Raise `OSError`
+    on failure.
+    """
     others = (name for name in _SPACES if not first.shares(name))
     spaces = {name: os.open(f"ns/{name}", os.O_RDONLY, dir_fd=first.files) for name in others}
     if "mnt" not in spaces:
-        raise OSError(f"process {first.pid} is in no container")
+        raise OSError(f"process {first.pid} is not in a container")
     root = os.open("root", os.O_RDONLY | os.O_DIRECTORY, dir_fd=first.files)
     last_capability = int(Path("/proc/sys/kernel/cap_last_cap").read_text())
     mounts = Path("/proc/self/mountinfo").read_text()
     for group in control_groups(first.read("cgroup"), Path("/proc/self/cgroup").read_text(), mounts):
         (group / "cgroup.procs").write_text("0")
-    _limits(first)
-    _label(first)
+    _copy_limits(first)
+    _copy_label(first)
     for descriptor in spaces.values():
         _checked("setns", _libc.setns(descriptor, 0))
     os.fchdir(root)
@@ -50,16 +54,20 @@ def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
     for descriptor in (root, *spaces.values()):
         os.close(descriptor)
     status = first.status()
-    # As the runtimes do it: filters come last where that takes no capability, so they need not allow the rest.
+    # Like the runtimes, install filters last if that needs no capability. They then need not allow the setup calls.
     is_last = status["NoNewPrivs"] == ["1"]
-    call_filters.install(() if is_last else filters)
-    _rights(status, last_capability)
-    _control(_SET_DUMPABLE, 0)  # nobody in there looks into a child before it is another program
-    call_filters.install(filters if is_last else ())
+    seccomp.install(() if is_last else filters)
+    _copy_credentials(status, last_capability)
+    _control(_SET_DUMPABLE, 0)  # Prevent the container from tracing a child before its exec.
+    seccomp.install(filters if is_last else ())
 
 
 def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
-    """The directories of those that differ, by the texts of /proc/PID/cgroup and mountinfo. Raises OSError."""
+    """Yield the directories of the container's cgroups that differ from this process's.
+
+    The arguments are the contents of both /proc/PID/cgroup files and of mountinfo. Raise `OSError` if a cgroup is not
+    mounted.
+    """
     for line in theirs.splitlines():
         if line in ours.splitlines():
             continue
@@ -71,11 +79,15 @@ def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
                 yield Path(mount[4], Path(group).relative_to(mount[3]))
                 break
         else:
-            raise OSError(f"its control group {controllers}:{group} is not mounted here")
+            raise OSError(f"the container's control group {controllers}:{group} is not mounted on the host")
 
 
-def _limits(first: FirstProcess) -> None:
-    """What the executor may not raise stays lower. Those of another user's process can only be read as text."""
+def _copy_limits(first: ContainerInit) -> None:
+    """Apply the resource limits and OOM score of a container's init process to this process.
+
+    Skip any value that this process is not permitted to set. The limits are parsed from /proc, which is the only way to
+    read them for another user's process.
+    """
     for kind, line in zip(_LIMITS, first.read("limits").splitlines()[1:], strict=False):
         soft, hard = (resource.RLIM_INFINITY if each == "unlimited" else int(each) for each in line[26:].split()[:2])
         with contextlib.suppress(ValueError, PermissionError):
@@ -84,8 +96,8 @@ def _limits(first: FirstProcess) -> None:
         Path("/proc/self/oom_score_adj").write_text(first.read("oom_score_adj"))
 
 
-def _label(first: FirstProcess) -> None:
-    """That of SELinux or AppArmor, for the next program."""
+def _copy_label(first: ContainerInit) -> None:
+    """Apply the init process's SELinux or AppArmor label to the next program that is executed."""
     try:
         ours = Path("/proc/self/attr/current").read_text()
     except OSError:
@@ -97,7 +109,7 @@ def _label(first: FirstProcess) -> None:
         Path("/proc/self/attr/exec").write_text(wanted)
 
 
-def _rights(status: dict[str, list[str]], last_capability: int) -> None:
+def _copy_credentials(status: dict[str, list[str]], last_capability: int) -> None:
     bounding, effective, permitted, inheritable, ambient = (
         int(status[f"Cap{name}"][0], 16) for name in ("Bnd", "Eff", "Prm", "Inh", "Amb")
     )

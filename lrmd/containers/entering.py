@@ -1,9 +1,9 @@
-"""Runs the actions of OCF agents in a container: a process that enters it once, and stays for the next.
+"""A helper process that enters a container once and then runs OCF agent actions inside it.
 
-It is outside the container's table of processes, as the leader that the executor knows, and waits for its child in
-there. A container that does not run has nothing running in it: that is the result, whatever the agent said.
+The helper stays outside the container's PID namespace, leads the operation's process group, and waits for its child
+inside. If the container has stopped, the result reflects that regardless of the agent's exit code.
 
-Like a warm process it ends after a call that has left something in its group, which a later time-out would kill.
+Like a warm process, the helper exits if a call leaves processes in its group, because a later timeout would kill them.
 """
 
 import contextlib
@@ -17,67 +17,74 @@ from pathlib import Path
 from typing import NoReturn
 
 from ipc.bundle_mounts import HOSTS_AGENTS, USUAL_AGENTS
-from lrmd import warm_process
+from lrmd import python_agent_process
 from lrmd.agent_environment import EXIT_REASON_PREFIX, SYSTEM_PATH
-from lrmd.agent_requests import AgentCommand
-from lrmd.containers import call_filters, confinement, first_process, first_step
-from lrmd.containers.directory import ASK, TOOLS_INSIDE
-from lrmd.containers.first_process import CannotTell, FirstProcess
+from lrmd.containers import agent_exec, confinement, init_process, seccomp
+from lrmd.containers.init_process import ContainerInit, ContainerStateUnknown
+from lrmd.containers.shared_tool_directory import ASK, TOOLS_INSIDE
 from lrmd.messages import OcfExit
+from lrmd.worker_protocol import AgentCommand
 
 _END_S = 1.0
-"""How long the end of a container is awaited once it has begun, so that the executor learns of that first."""
+"""How long to wait for a dying container to exit, so that the executor sees the exit before the result."""
 _WITHOUT_CONTAINER = {"stop": OcfExit.OK, "monitor": OcfExit.NOT_RUNNING, "notify": OcfExit.OK}
 _STATE_DIRECTORIES = ("/run/resource-agents", "/dev/shm/resource-agents")
-"""The second is for a user who may not write to the first."""
+"""Directories for agents' state files. The second is the fallback for unprivileged users."""
 
 
 def serve(worker: socket.socket) -> NoReturn:
-    """Take calls from the worker, whose fork this is.
+    """Serve the worker process's requests to run agents inside a container, until this forked process exits.
 
-    Their words: the container, its directory, the note of its first process, that one's identity if the executor
-    knows it, PROVIDER/TYPE, the action.
+    Each request gives the container's name, the host directory mounted in it, the file that caches details of its init
+    process, that process's identity if known, the agent as PROVIDER/TYPE, and the action.
     """
     try:
-        process = _Entering(worker)
+        process = _ContainerRunner(worker)
         gc.enable()
         while True:
-            process.take_call()
+            process.serve_call()
     except Exception as error:
         _end(OcfExit.GENERIC, f"the agent could not be run in its container: {error!r}")
     finally:
         os._exit(OcfExit.GENERIC)
 
 
-class _Entering:
-    """Between calls it holds nothing of the host but its socket, and what tells of the container's end."""
+class _ContainerRunner:
+    """Runs agents in one container.
+
+    Between calls, the only host file descriptors that it keeps open are the socket to the worker process and those that
+    monitor the container's init process.
+    """
 
     def __init__(self, worker: socket.socket) -> None:
         self._worker = worker
         self._workers_group = os.getsid(0)
         os.setpgid(0, 0)
-        warm_process.close_all_but(worker.fileno())
-        warm_process.restore_signals()
-        self._first: FirstProcess | None = None
+        python_agent_process.close_all_but(worker.fileno())
+        python_agent_process.restore_signals()
+        self._first: ContainerInit | None = None
         self._environment: dict[str, str] = {}
         self._is_shielded = False
         self._interpreter = os.stat("/proc/self/exe")
-        self._calls_left = warm_process.CALLS
+        self._calls_left = python_agent_process.CALLS
         self._poller = select.poll()
         self._poller.register(worker, select.POLLIN)
 
-    def take_call(self) -> None:
-        """Wait for one and carry it out. The last one's result is the exit code of this process."""
+    def serve_call(self) -> None:
+        """Wait for one agent call from the worker process, run it in the container, and send back the exit code.
+
+        If this process cannot be reused, it exits with the agent's status instead.
+        """
         if any(descriptor != self._worker.fileno() for descriptor, _ in self._poller.poll()):
-            self._worker.shutdown(socket.SHUT_RD)  # the container has ended; a call that is on its way is answered
-        _, descriptors = warm_process.receive(self._worker, 1)
+            self._worker.shutdown(socket.SHUT_RD)  # The container has exited. Still answer a call in transit.
+        _, descriptors = python_agent_process.receive(self._worker, 1)
         if not descriptors:
             os._exit(OcfExit.GENERIC)
-        wanted = warm_process.pass_gate(descriptors)
+        wanted = python_agent_process.pass_gate(descriptors)
         status = self._perform(wanted)
         self._calls_left -= 1
         if signal.SIGTERM in signal.sigpending():
-            _end_as(status)  # once let through it would end this process, and that could be told before the result
+            _end_as(status)  # Unblocking SIGTERM would kill this process, possibly before the result is reported.
         if not (self._is_shielded and self._calls_left and os.WIFEXITED(status) and self._is_alone()):
             _end_as(status)
         self._worker.send(bytes((os.WEXITSTATUS(status),)))
@@ -86,75 +93,79 @@ class _Entering:
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
     def _perform(self, wanted: AgentCommand) -> int:
-        """The agent's wait status."""
+        """Run an agent in the container and return its wait status. Exit with an OCF code if that is impossible."""
         container, directory, note, identity, agent, action = wanted.argv
         is_inside = self._first is not None
         try:
-            first = self._first = self._first or first_process.find(container, Path(note), wanted.environment)
-        except CannotTell as error:
+            first = self._first = self._first or init_process.find(container, Path(note), wanted.environment)
+        except ContainerStateUnknown as error:
             _end(OcfExit.GENERIC, str(error))
         if first is not None:
             try:
                 if not is_inside:
                     self._enter(first, Path(directory), Path(note), identity)
                 status = self._run(agent, action, wanted.environment)
-            except first_step.NotExecuted as error:
-                if first.lives():
+            except agent_exec.NotExecuted as error:
+                if first.is_alive():
                     _end(error.exit_code, str(error))
             except OSError as error:
-                if first.lives():
-                    _end(OcfExit.GENERIC, f"the container {container} can't be entered: {error}")
+                if first.is_alive():
+                    _end(OcfExit.GENERIC, f"cannot enter the container {container}: {error}")
             else:
-                if first.lives():
+                if first.is_alive():
                     return status
             first.ends_within(_END_S)
         code = _WITHOUT_CONTAINER.get(action, OcfExit.GENERIC)
-        return _end(code, f"the container {container} does not run" if code else "")
+        return _end(code, f"the container {container} is not running" if code else "")
 
-    def _enter(self, first: FirstProcess, directory: Path, note: Path, identity: str) -> None:
-        """Raises OSError."""
+    def _enter(self, first: ContainerInit, directory: Path, note: Path, identity: str) -> None:
+        """Adopt the container's environment and confinement. Raise `OSError` on failure."""
         self._environment = _environment(first)
-        with contextlib.suppress(FileNotFoundError):  # somebody else has started this container
+        with contextlib.suppress(FileNotFoundError):  # The container was started outside the cluster.
             os.chown(directory / ASK, *confinement.owner(first))
-        filters = call_filters.of(first, note.with_name(f"{note.name}@filters"))
-        self._is_shielded = first_step.is_shielded(first)
+        filters = seccomp.read_filters(first, note.with_name(f"{note.name}@filters"))
+        if not filters and seccomp.has_filters(first):
+            # This process has no log, so the executor logs the warning. A full disk must not fail the operation.
+            with contextlib.suppress(OSError):
+                seccomp.unfiltered_marker(note).write_text(first.identity)
+        self._is_shielded = agent_exec.is_shielded(first)
         if not self._is_shielded:
             self._worker.close()
         if first.identity != identity:
-            self._calls_left = 1  # the worker would keep this process for another container
-        sys.meta_path.clear()  # from here on all files are the container's
-        confinement.take_over(first, filters)
+            self._calls_left = 1  # Otherwise the worker could reuse this process for another container.
+        sys.meta_path.clear()  # Disable imports, because all files now come from the container.
+        confinement.confine_like(first, filters)
         first.close_files()
         self._poller.register(first.ends, select.POLLIN)
 
     def _run(self, agent: str, action: str, given: dict[str, str]) -> int:
-        """Raises OSError, NotExecuted."""
+        """Start an agent and return its wait status. Raise `OSError` or `NotExecuted` if it cannot start."""
         roots = (each for each in (USUAL_AGENTS, HOSTS_AGENTS) if os.path.isfile(f"{each}/resource.d/{agent}"))
         if (root := next(roots, None)) is None:
             reason = f"neither the image nor the host has {USUAL_AGENTS}/resource.d/{agent}"
-            raise first_step.NotExecuted(OcfExit.NOT_INSTALLED, reason)
+            raise agent_exec.NotExecuted(OcfExit.NOT_INSTALLED, reason)
         environment = self._environment | {name: value for name, value in given.items() if name.startswith("OCF_")}
         environment["OCF_ROOT"] = root
         if os.path.isdir(TOOLS_INSIDE):
             environment["HA_SBIN_DIR"] = TOOLS_INSIDE
         if "HA_RSCTMP" not in environment and (place := _state_directory()):
             environment["HA_RSCTMP"] = place
-        null = os.open(os.devnull, os.O_RDWR)  # by the host's, root in there could change that one's mode
+        null = os.open(os.devnull, os.O_RDWR)  # Root in the container could change the mode of the host's /dev/null.
         os.dup2(null, 0)
         os.close(null)
         words = [f"{root}/resource.d/{agent}", action]
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # the agent gets it too, and may take its time
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # The agent gets it too and may need time to exit.
         if self._is_shielded:
-            return os.waitpid(first_step.spawn(words, environment), 0)[1]
+            return os.waitpid(agent_exec.spawn(words, environment), 0)[1]
         if (child := os.fork()) == 0:
             try:
-                first_step.become(words, environment, self._interpreter)
-            except first_step.NotExecuted as error:
+                agent_exec.exec_agent(words, environment, self._interpreter)
+            except agent_exec.NotExecuted as error:
                 _end(error.exit_code, str(error))
         return os.waitpid(child, 0)[1]
 
     def _is_alone(self) -> bool:
-        """Whether nothing else is in this process's group; it steps out of it to see."""
+        """Return whether this process is alone in its process group. It leaves the group briefly to check."""
         with contextlib.suppress(OSError):  # the worker is gone
             os.setpgid(0, self._workers_group)
             try:
@@ -166,8 +177,12 @@ class _Entering:
         return False
 
 
-def _environment(first: FirstProcess) -> dict[str, str]:
-    """That of the image. Without a log file agents say everything on their standard error."""
+def _environment(first: ContainerInit) -> dict[str, str]:
+    """Return the environment for agents in a container: the container's own, with the cluster's command-line tools
+    added to PATH.
+
+    No log file is set, so agents log to stderr.
+    """
     pairs = (each.partition("=") for each in first.read("environ").split("\0"))
     environment = {name: value for name, equals, value in pairs if name and equals}
     path = dict.fromkeys(f"{TOOLS_INSIDE}:{environment.get('PATH', '')}:{SYSTEM_PATH}".split(":"))
@@ -192,7 +207,10 @@ def _end_as(status: int) -> NoReturn:
 
 
 def _end(code: int, reason: str) -> NoReturn:
-    """This process takes no other call: it may be half in the container."""
+    """Report an exit reason and terminate this process with an OCF exit code.
+
+    The process cannot be reused for another agent call, because it may have entered the container only partly.
+    """
     with contextlib.suppress(OSError):
         os.write(2, os.fsencode(f"{EXIT_REASON_PREFIX}{reason}\n") if reason else b"")
     os._exit(code)

@@ -1,8 +1,8 @@
-"""An init script's own word on its service, for units of which systemd can't tell whether anything runs.
+"""Asks an init script for its service's status when systemd cannot determine it.
 
-A unit that systemd makes of a script is active from its start to its stop, whatever becomes of the processes.
+A unit generated from an init script stays active until it is stopped, even if its processes have died.
 
-Source: systemd-sysv-generator(8); Debian Policy, "Writing the scripts", for what a script does without its package.
+Source: systemd-sysv-generator(8); Debian Policy, "Writing the scripts", for scripts whose package was removed.
 """
 
 import os
@@ -10,41 +10,51 @@ import re
 import subprocess
 from pathlib import Path
 
-from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import read_text
-from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK
-from lrmd.systemd.states import Said
+from lrmd.classes.systemd_redirect import DESPITE_MASK, WITHOUT_REDIRECT
+from lrmd.exit_code_mapping import to_ocf
+from lrmd.systemd.unit_states import ScriptStatus
 from ocf.agent import Exit
 
 _KNOWS_STATUS = re.compile(r"^[^#\n]*\bstatus\b|/init-d-script\b", re.MULTILINE)
 _MAY_END_EARLY = re.compile(r"\|\|\s*exit 0\b|/init-d-script\b")
 
 
-def ask(script: str, *, is_masked: bool) -> Said:
-    """What its `status` says. Many scripts are careless with that, and so only what is plain counts."""
+def query_status(script: str, *, is_masked: bool) -> ScriptStatus:
+    """Run a script's `status` action. Many scripts implement it poorly, so only unambiguous results are used."""
     text = read_text(Path(script))
     if not os.access(script, os.X_OK) or not _KNOWS_STATUS.search(text):
-        return Said.NOTHING
+        return ScriptStatus.NOTHING
     code, output = _run(script, "status", is_masked)
     if (code, output) == (0, "") and _MAY_END_EARLY.search(text) and _run(script, "usage", is_masked) == (0, ""):
-        return Said.REMOVED
+        return ScriptStatus.REMOVED
     by_code = to_ocf("lsb", "monitor", code, output)
     if by_code == Exit.NOT_RUNNING:
-        return Said.STOPPED
-    return Said.RUNS if by_code == to_ocf("heartbeat", "monitor", code, output) == Exit.OK else Said.NOTHING
+        return ScriptStatus.STOPPED
+    return (
+        ScriptStatus.RUNS
+        if by_code == to_ocf("heartbeat", "monitor", code, output) == Exit.OK
+        else ScriptStatus.NOTHING
+    )
 
 
 def stop(script: str, *, is_masked: bool) -> bool:
-    """Have it stop what runs outside of its unit; whether it says that it has."""
+    """Run an init script's `stop` action, to end service processes that run outside the systemd unit.
+
+    Return whether it succeeded.
+    """
     return _run(script, "stop", is_masked)[0] == 0
 
 
 def _run(script: str, action: str, is_masked: bool) -> tuple[int, str]:
-    """Its exit code and all that it says; into a file, since what it leaves behind would keep a pipe open."""
+    """Run an init script and return its exit code and output.
+
+    The output is captured in a file, because a daemon that the script starts would hold a pipe open.
+    """
     with open(os.memfd_create("said"), "w+b") as said:
         ended = subprocess.run(
-            ["/bin/sh", "-c", '"$0" "$1"', script, action],  # which also runs a script without `#!`
-            env={**os.environ, **(DESPITE_MASK if is_masked else BY_ITSELF)},
+            ["/bin/sh", "-c", '"$0" "$1"', script, action],  # The shell also runs scripts without `#!`.
+            env={**os.environ, **(DESPITE_MASK if is_masked else WITHOUT_REDIRECT)},
             stdin=subprocess.DEVNULL,
             stdout=said,
             stderr=said,

@@ -1,9 +1,8 @@
-"""The program that starts, stops or monitors one unit, and ends when that is done: `ACTION UNIT [SCRIPT]`.
+"""The program that starts, stops, reloads or monitors one systemd unit. Its arguments are `ACTION UNIT [SCRIPT]`.
 
-It judges by what runs: a unit that runs nothing itself by its parts, one without a process by its init script.
-
-Its exit codes are those of OCF agents, and it gives reasons as they do. The executor ends it when its time is over, and
-then it says what it was waiting for. What was ordered of systemd goes on; the stop that follows cancels it.
+An umbrella unit is checked through its dependent units, and a unit without a process through its init script. Exit
+codes and exit reasons follow OCF. When the executor terminates the program at its timeout, the exit reason names the
+state that it was waiting on. The systemd job continues until the following stop cancels it.
 """
 
 import contextlib
@@ -16,11 +15,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn
 
-from lrmd.classes.handover import INIT_D
+from lrmd.classes.systemd_redirect import INIT_D
 from lrmd.systemd import drop_in, init_script, journal
-from lrmd.systemd.bus import BusAway, Systemd, SystemdRefusal
-from lrmd.systemd.states import (
-    Said,
+from lrmd.systemd.dbus_client import BusUnavailable, Systemd, SystemdRefusal
+from lrmd.systemd.unit_states import (
+    ScriptStatus,
     UnitState,
     UnitVerdict,
     by_script,
@@ -33,65 +32,73 @@ from lrmd.systemd.states import (
 from ocf.agent import Exit
 
 _AGAIN_S = 0.2
-"""Between attempts to reach the bus."""
+"""The delay between attempts to reach the bus."""
 _STOP_AGAIN_S = 1.0
-"""Between attempts to stop what runs again, or still."""
+"""The delay before stopping a unit again if it is still running or was restarted."""
 _PID_FILE_S = 5.0
-"""How long a script may deny a service whose unit has started and has no process."""
-_NOT_BY_US = "it was started by hand, or by another unit"
+"""How long a script may report "stopped" for a started unit that has no process."""
+_NOT_BY_US = "the unit was started manually or by another unit"
 _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 
-class _TimeIsOver(BaseException):
-    """The executor ends this process."""
+class _TimedOut(BaseException):
+    """Raised on SIGTERM, which the executor sends when the operation times out."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Service:
-    """What a name stands for at this moment."""
+    """What a resource's service name currently refers to: a systemd unit, any units that it groups, and any
+    corresponding init script.
+    """
 
     unit: str
-    """By its own name."""
+    """The unit's primary name, with aliases resolved."""
     path: str
     load_state: str
     parts: Sequence[str]
-    """What is stopped with a unit that runs nothing itself."""
+    """For an umbrella unit, the units that stop with it."""
     needed: Sequence[str]
-    """Those of the parts that have to run."""
+    """The parts that must be running."""
     script: str
-    """Its init script, where one is known."""
+    """The path of the init script, if known."""
     is_script: bool
-    """systemd has no unit for it but what it makes of the script."""
+    """Whether the service has only an init script and no native unit."""
 
-    def ask_script(self, state: UnitState) -> Said:
-        """The script's word, where systemd's is not enough."""
+    def ask_script(self, state: UnitState) -> ScriptStatus:
+        """Run the init script's `status` action if the unit's state does not show whether the service is running.
+
+        Otherwise return `ScriptStatus.NOTHING`.
+        """
         if not self.is_script and not (self.script and state.is_empty and not self.needed):
-            return Said.NOTHING
-        return init_script.ask(self.script, is_masked=self.load_state == "masked")
+            return ScriptStatus.NOTHING
+        return init_script.query_status(self.script, is_masked=self.load_state == "masked")
 
 
 class _Operation:
-    """One operation. The bus may go away at any time: it goes on where it was when the bus is back."""
+    """One resource operation on a systemd unit.
+
+    If D-Bus becomes unavailable, the operation waits and continues once D-Bus is back.
+    """
 
     def __init__(self, name: str, script: str) -> None:
         self._name = name
         self._script = script
         self._job = ""
-        """The start that was ordered."""
+        """The path of the start or reload job, once it is queued."""
         self._ordered: tuple[list[str], float] = [], 0.0
-        """For which units, and when."""
+        """The units being started or reloaded, and the time of the request."""
         self.waits_for = "systemd has not answered"
-        """What to say when the time is over."""
+        """The reason to report if the operation times out."""
 
     def run(self, action: str) -> UnitVerdict:
-        """Carry it out, however long that takes."""
-        do = {"start": self._start, "stop": self._stop, "monitor": self._monitor}[action]
+        """Perform the action. The executor enforces the timeout."""
+        do = {"start": self._start, "stop": self._stop, "monitor": self._monitor, "reload": self._reload}[action]
         while True:
             try:
                 with contextlib.closing(Systemd()) as systemd:
                     return do(systemd, self._service(systemd))
-            except BusAway as error:
-                self.waits_for = f"the system bus can't be reached, over which systemd is asked: {error}"
+            except BusUnavailable as error:
+                self.waits_for = f"cannot reach systemd over the system bus: {error}"
                 time.sleep(_AGAIN_S)
             except SystemdRefusal as error:
                 if error.name in _NOT_THERE:
@@ -99,12 +106,12 @@ class _Operation:
                 return UnitVerdict(Exit.GENERIC, str(error))
 
     def with_journal(self, verdict: UnitVerdict) -> UnitVerdict:
-        """A start that has failed, with what its units have said."""
-        said = journal.said_by(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
+        """Append the units' recent journal messages to the exit reason of a failed start or reload."""
+        said = journal.recent_messages(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
         return UnitVerdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
 
     def _service(self, systemd: Systemd) -> _Service:
-        first, *noted = drop_in.noted(self._name) or [self._name]
+        first, *noted = drop_in.recorded_units(self._name) or [self._name]
         path = systemd.load(first)
         unit, load_state = systemd.name(path), systemd.load_state(path)
         if load_state != "loaded":
@@ -113,78 +120,80 @@ class _Operation:
         source = systemd.source(path)
         is_script = Path(source).parent in INIT_D
         parts = systemd.parts(path, unit)
-        needed = systemd.lasting(path, parts) if parts else []
+        needed = systemd.persistent_parts(path, parts) if parts else []
         return _Service(unit, path, load_state, parts, needed, source if is_script else self._script, is_script)
 
     def _monitor(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         follows = False
-        while (verdict := self._look(systemd, service)) is None:
+        while (verdict := self._check(systemd, service)) is None:
             if follows:
                 systemd.wait()
             else:
-                _follow(systemd, service)  # and look once more: it may have changed before
+                _follow(systemd, service)  # Then check again, as the state may have changed before subscribing.
                 follows = True
         if verdict.exit_code == Exit.OK:
-            with contextlib.suppress(OSError, SystemdRefusal):  # it runs all the same
+            with contextlib.suppress(OSError, SystemdRefusal):  # The unit is running regardless.
                 if not drop_in.is_ours(service.unit):
                     is_enabled = systemd.is_enabled(service.path)
-                    verdict = UnitVerdict(Exit.OK, "it is enabled in systemd" if is_enabled else _NOT_BY_US)
-                self._take_found(systemd, service)
+                    verdict = UnitVerdict(Exit.OK, "the unit is enabled in systemd" if is_enabled else _NOT_BY_US)
+                self._adopt_running(systemd, service)
         return verdict
 
-    def _look(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
-        """Whether it runs; None while the state does not last."""
+    def _check(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
+        """Return the monitor result, or None while the unit is changing state."""
         if service.needed:
             return parts_monitored(self._states(systemd, service.needed))
         state = self._state(systemd, service)
         verdict = monitored(state)
         return verdict and (by_script(state, service.script, service.ask_script(state)) or verdict)
 
-    def _take_found(self, systemd: Systemd, service: _Service) -> None:
-        """Give what somebody else has started its place in the order of a shutdown."""
+    def _adopt_running(self, systemd: Systemd, service: _Service) -> None:
+        """Install the cluster's drop-in, which sets the order at system shutdown, for a unit started outside the
+        cluster.
+        """
         units = [service.unit, *service.needed]
         missing = [each for each in units if not drop_in.is_ours(each)]
         if not missing or service.load_state != "loaded" or drop_in.PAST_THE_CLUSTER in os.environ:
             return
         if systemd.state(systemd.load(drop_in.BEFORE), drop_in.BEFORE).active in ("inactive", "failed"):
-            return  # somebody looks by hand
-        drop_in.note(self._name, units)
+            return  # The cluster is not running, so this is a manual check.
+        drop_in.record_units(self._name, units)
         for unit in missing:
             drop_in.provide_for_found(unit)
-        _have_read(systemd, units)
+        _reload_if_needed(systemd, units)
 
     def _start(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         if service.load_state == "not-found" and self._script:
-            with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
-                systemd.reload()  # which makes a unit of a script that is new
+            with drop_in.reload_lock(), contextlib.suppress(SystemdRefusal):
+                systemd.reload()  # This generates a unit for a newly installed script.
             service = self._service(systemd)
-        runs = self._look(systemd, service) == UnitVerdict(Exit.OK)
+        runs = self._check(systemd, service) == UnitVerdict(Exit.OK)
         if (refusal := _unusable(service)) is not None:
             return UnitVerdict(Exit.OK) if runs else refusal
-        self._take(systemd, service)
-        # Reading its files has run the generators, which may find parts on a disk that was not there before.
+        self._install_drop_ins(systemd, service)
+        # The reload ran the generators, which may have found more units on a newly mounted disk.
         service = self._service(systemd)
-        self._take(systemd, service)
+        self._install_drop_ins(systemd, service)
         _follow(systemd, service)
         for unit in (service.unit, *service.needed):
-            systemd.remember(unit)
+            systemd.ref_unit(unit)
         if not self._job:
             states = self._states(systemd, [service.unit, *service.needed])
             for unit in (unit for unit, state in states.items() if state.active == "failed"):
-                systemd.forget_failure(unit)  # how often it may be started is the cluster's to decide
+                systemd.reset_failed(unit)  # The cluster decides how often to retry a start.
             self._ordered = [service.unit, *service.needed], time.time()
             is_dead = states[service.unit].is_running and not runs and not service.needed
-            self._job = systemd.order("RestartUnit" if is_dead else "StartUnit", service.unit)
+            self._job = systemd.enqueue_job("RestartUnit" if is_dead else "StartUnit", service.unit)
         while (verdict := self._started(systemd, service)) is None:
             systemd.wait()
         return self._confirmed(systemd, service) if verdict.exit_code == Exit.OK else verdict
 
-    def _take(self, systemd: Systemd, service: _Service) -> None:
+    def _install_drop_ins(self, systemd: Systemd, service: _Service) -> None:
         units = [service.unit, *service.needed]
-        drop_in.note(self._name, units)
+        drop_in.record_units(self._name, units)
         for unit in units:
             drop_in.provide(unit)
-        _have_read(systemd, units)
+        _reload_if_needed(systemd, units)
 
     def _started(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
         verdict = started(self._state(systemd, service), systemd.job_result(self._job))
@@ -193,7 +202,10 @@ class _Operation:
         return parts_started(self._states(systemd, service.needed))
 
     def _confirmed(self, systemd: Systemd, service: _Service) -> UnitVerdict:
-        """Wait until the script, too, says that it runs: a daemon may write its pid file after the start has ended."""
+        """After systemd has started a unit, wait until the init script's `status` also reports the service as running.
+
+        This can take longer, because a daemon may write its pid file late.
+        """
         ended_at = time.monotonic()
         while True:
             state = self._state(systemd, service)
@@ -207,15 +219,31 @@ class _Operation:
             self.waits_for = denial.reason
             systemd.wait()
 
+    def _reload(self, systemd: Systemd, service: _Service) -> UnitVerdict:
+        """Reload the unit, or the parts of an umbrella unit, whose own job would not report their failures."""
+        parts = [unit for unit, state in self._states(systemd, service.needed).items() if state.is_running]
+        units = [unit for unit in parts or [service.unit] if systemd.can_reload(systemd.load(unit))]
+        if not units:
+            return UnitVerdict(Exit.UNIMPLEMENTED, "the unit does not support reloading")
+        _follow(systemd, service)
+        for unit in units:
+            self._ordered = [unit], time.time()
+            self._job = systemd.reload_unit(unit)
+            while self._states(systemd, [unit])[unit].has_job or not (result := systemd.job_result(self._job)):
+                systemd.wait()
+            if result != "done":
+                return UnitVerdict(Exit.GENERIC, f"the reload job of {unit} ended with the result '{result}'")
+        return UnitVerdict(Exit.OK)
+
     def _stop(self, systemd: Systemd, service: _Service) -> UnitVerdict:
-        units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.noted(self._name)[1:]]))
-        for unit in (self._name, *drop_in.noted(self._name), *units):
+        units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.recorded_units(self._name)[1:]]))
+        for unit in (self._name, *drop_in.recorded_units(self._name), *units):
             drop_in.remove(unit)
         _follow(systemd, service)
         ordered_at: dict[str, float] = {}
         while left := {unit: state for unit, state in self._states(systemd, units).items() if stopped(state) is None}:
             if systemd.is_being_changed(drop_in.BEFORE):
-                _have_read(systemd, units)
+                _reload_if_needed(systemd, units)
             long_ago = time.monotonic() - _STOP_AGAIN_S
             due = [
                 unit
@@ -223,17 +251,17 @@ class _Operation:
                 if unit not in ordered_at or (not state.has_job and ordered_at[unit] <= long_ago)
             ]
             for unit in due:
-                _order_stop(systemd, unit)
+                _request_stop(systemd, unit)
                 ordered_at[unit] = time.monotonic()
             if not due:
                 systemd.wait()
-        # Reading all files takes a while, and many units are forgotten when they have stopped.
-        _have_read(systemd, units)
-        if service.ask_script(UnitState("inactive")) is Said.RUNS:  # outside of its unit
-            self.waits_for = f"the unit has stopped, but by `{service.script} status` the service runs"
+        # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
+        _reload_if_needed(systemd, units)
+        if service.ask_script(UnitState("inactive")) is ScriptStatus.RUNS:  # It runs outside its unit.
+            self.waits_for = f"the unit has stopped, but `{service.script} status` reports that the service is running"
             if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
-                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and its `stop` has failed")
-        drop_in.note(self._name, ())
+                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and the script's `stop` action failed")
+        drop_in.record_units(self._name, ())
         return UnitVerdict(Exit.OK)
 
     def _state(self, systemd: Systemd, service: _Service) -> UnitState:
@@ -250,14 +278,14 @@ class _Operation:
 
 
 def _follow(systemd: Systemd, service: _Service) -> None:
-    systemd.follow([service.path, *map(systemd.load, service.parts)])
+    systemd.subscribe([service.path, *map(systemd.load, service.parts)])
 
 
-def _order_stop(systemd: Systemd, unit: str) -> None:
+def _request_stop(systemd: Systemd, unit: str) -> None:
     try:
-        systemd.order("StopUnit", unit)
+        systemd.enqueue_job("StopUnit", unit)
     except SystemdRefusal as error:
-        if error.name != "NoSuchUnit":  # it has ended meanwhile, and others may be left
+        if error.name != "NoSuchUnit":  # That unit has already gone, but others may remain.
             raise
 
 
@@ -268,26 +296,31 @@ def _unusable(service: _Service) -> UnitVerdict | None:
         case "not-found":
             return UnitVerdict(Exit.NOT_INSTALLED, f"there is no unit {service.unit} on this node")
         case "masked":
-            return UnitVerdict(Exit.GENERIC, f"the unit is masked: `systemctl unmask {service.unit}` permits its start")
+            return UnitVerdict(
+                Exit.GENERIC, f"the unit is masked. To allow it to start, run `systemctl unmask {service.unit}`"
+            )
         case other:
-            return UnitVerdict(Exit.GENERIC, f"systemd can't use the unit's file ({other}): see `systemctl status`")
+            return UnitVerdict(
+                Exit.GENERIC,
+                f"systemd cannot load the unit file ({other}). For details, run `systemctl status {service.unit}`",
+            )
 
 
-def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
-    """Have the units' files read again if they have changed; units that are started at once share one reading.
+def _reload_if_needed(systemd: Systemd, units: Sequence[str]) -> None:
+    """Reload systemd if the units' files have changed. Concurrent operations share one reload.
 
-    systemd may refuse it, because it has done so too often or /run is full. That is no reason not to start or stop.
+    systemd may refuse because of its rate limit or a full /run. The start or stop then continues anyway.
     """
-    if not all(_has_read(systemd, unit) for unit in units):
-        with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
-            if not all(_has_read(systemd, unit) for unit in units):
+    if not all(_is_up_to_date(systemd, unit) for unit in units):
+        with drop_in.reload_lock(), contextlib.suppress(SystemdRefusal):
+            if not all(_is_up_to_date(systemd, unit) for unit in units):
                 systemd.reload()
 
 
-def _has_read(systemd: Systemd, unit: str) -> bool:
-    """Whether systemd goes by the unit's files as they are now.
+def _is_up_to_date(systemd: Systemd, unit: str) -> bool:
+    """Return whether systemd has loaded the unit's current files.
 
-    A drop-in in a new directory is news to it only when it loads a unit, and until then it denies that it is outdated.
+    `NeedDaemonReload` misses a drop-in in a new directory, so the list of loaded drop-ins is checked too.
     """
     path = systemd.load(unit)
     is_known = any(Path(file).name == drop_in.NAME for file in systemd.drop_ins(path))
@@ -297,13 +330,13 @@ def _has_read(systemd: Systemd, unit: str) -> bool:
 def main(argv: Sequence[str]) -> int:
     """Run the operation that the arguments name."""
     _, action, unit, *script = argv
-    signal.signal(signal.SIGTERM, _time_is_over)
+    signal.signal(signal.SIGTERM, _on_sigterm)
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # the bus may go away while it is written to
     operation = _Operation(unit, script[0] if script else "")
     try:
         verdict = operation.with_journal(operation.run(action))
-    except _TimeIsOver:
-        verdict = UnitVerdict(Exit.GENERIC, f"{action} did not end in time: {operation.waits_for}")
+    except _TimedOut:
+        verdict = UnitVerdict(Exit.GENERIC, f"{action} timed out: {operation.waits_for}")
     except OSError as error:
         verdict = UnitVerdict(Exit.GENERIC, str(error))
     if verdict.reason:
@@ -311,8 +344,8 @@ def main(argv: Sequence[str]) -> int:
     return verdict.exit_code
 
 
-def _time_is_over(_number: int, _frame: object) -> NoReturn:
-    raise _TimeIsOver
+def _on_sigterm(_number: int, _frame: object) -> NoReturn:
+    raise _TimedOut
 
 
 if __name__ == "__main__":

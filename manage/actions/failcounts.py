@@ -9,14 +9,14 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from crmd.client import ClientError
 from ipc import exit_codes
-from ipc.digits import is_number
-from manage.actions.editing import ActionError, read_copy
+from ipc.text.integer_parsing import is_number
+from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.nodes import change_attribute, node_element
-from manage.backend import Backend, BackendError
+from manage.cib_backend import Backend, BackendError
 
 
 def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:
-    """(node, attribute, value) for every count of the resource and of what is in it (on the node, if one is named)."""
+    """Return (node, attribute, value) for each fail count of a resource and its children, optionally on one node."""
     document = Document.of(data)
     meant = {resource, *primitives_within(document, resource), *bundle_parts(document).get(resource, ())}
     found = []
@@ -36,9 +36,9 @@ def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") ->
 
 
 def set_failcount(backend: Backend, resource: str, node: str, value: str, operation: list[str]) -> None:
-    """Let the failures of a resource on a node count for so much: of the operation (and interval) named, else of all.
+    """Set a resource's fail count on a node. Raises ActionError.
 
-    Raises ActionError.
+    `operation` optionally holds an operation name and interval. If it is empty, the total count is set.
     """
     if not (is_number(value) or value == "INFINITY"):
         raise ActionError(exit_codes.INVALID_PARAMETER, f"'{value}' is not a count: expected a number or INFINITY")
@@ -47,7 +47,7 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
     node = node_element(read_copy(backend), node).get("uname", "")
     if inside := sorted(primitives_within(backend.parsed(), resource)):
         if value.strip("0"):
-            text = f"failures are counted for what is in '{resource}': name one of {', '.join(inside)}"
+            text = f"'{resource}' has no fail count of its own: specify one of its primitives ({', '.join(inside)})"
             raise ActionError(exit_codes.INVALID_PARAMETER, text)
         for each in inside:
             set_failcount(backend, each, node, value, operation)
@@ -58,24 +58,28 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
         name, counted = (counted[0], counted[1:]) if counted else (name, ())
         change_attribute(backend, node, name, value, "reboot")
     for name in counted:
-        _forget(backend, node, name)
+        _delete_failure_attributes(backend, node, name)
 
 
 def _interval_ms(text: str) -> int:
     try:
         return parse_interval_ms(text)
     except ValueFormatError as error:
-        text = f"'{text}' is not the interval of an operation: expected {error.expected}"
+        text = f"'{text}' is not a valid operation interval: expected {error.expected}"
         raise ActionError(exit_codes.INVALID_PARAMETER, text) from None
 
 
-def _forget(backend: Backend, node: str, name: str) -> None:
+def _delete_failure_attributes(backend: Backend, node: str, name: str) -> None:
     change_attribute(backend, node, name, None, "reboot")
     change_attribute(backend, node, name.replace(FAIL_COUNT, LAST_FAILURE, 1), None, "reboot")
 
 
 def delete_failcount(backend: Backend, resource: str, node: str, operation: str = "", interval_ms: int = -1) -> None:
-    """Forget failures: on the live cluster by a cleanup, in a file or a dry run by removing the attributes."""
+    """Clear a resource's fail counts.
+
+    On a live cluster, this runs a resource cleanup. For a CIB file or a dry run, it only deletes the fail count
+    attributes.
+    """
     if backend.live and not backend.is_dry_run:
         try:
             backend.client().cleanup(resource, node, operation, interval_ms)
@@ -84,4 +88,4 @@ def delete_failcount(backend: Backend, resource: str, node: str, operation: str 
         return
     for where, name, _ in failcounts_of(backend.parsed(), resource, node):
         if (not operation and interval_ms < 0) or failures_of((name,), "", operation, interval_ms):
-            _forget(backend, where, name)
+            _delete_failure_attributes(backend, where, name)

@@ -1,7 +1,8 @@
-"""Forgetting the failures of a resource, on the running cluster and in the status that a file has."""
+"""Clear the failures of a resource, in a live cluster or in a CIB file."""
 
 from __future__ import annotations
 
+from cib.document import Document
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
 from cib.requests import Request
@@ -10,22 +11,22 @@ from cib.tree.xml import Element, clone, descendants, parent_of
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import leading_integer
 from crmd.client import ClientError
-from manage.actions.editing import read_copy
-from manage.actions.leftovers import check_resource
-from manage.backend import Backend, BackendError
+from manage.actions.cleanup_targets import check_resource
+from manage.actions.edit_configuration import read_copy
+from manage.cib_backend import Backend, BackendError
 from manage.status.reader import read_status
 
 
-def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
-    """Let the failures of a resource (on one node, else on all) count no more. Raises ActionError, BackendError.
+def clean_up_failures(backend: Backend, resource: str, node: str = "") -> None:
+    """Clear a resource's failures on one node or on all nodes. Raises ActionError or BackendError.
 
-    A running cluster then looks anew where it runs; it waits for what is under way there. In a file the status is as if
-    what failed had not been tried.
+    A live cluster waits for operations in flight and then probes the resource again. In a file, the failed operations
+    are removed from the status section.
     """
     copy = read_copy(backend)
     check_resource(copy, resource)
     if not backend.live:
-        _forget_in_status(backend, copy.cib, resource, node)
+        _clear_in_file(backend, copy.cib, resource, node)
         return
     under_way = read_status(backend.parsed()).under_way
     try:
@@ -34,7 +35,23 @@ def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-def _forget_in_status(backend: Backend, cib: Element, resource: str, node: str) -> None:
+def clean_up_new_start_failures(backend: Backend, earlier: Element) -> None:
+    """Clean up the failures that keep resources from starting, but only those that have occurred since the CIB snapshot
+    `earlier`.
+
+    Failed stops are not cleaned up, because the resource may still be active. Raises BackendError.
+    """
+    known = {(each.node, each.key, each.call) for each in read_status(Document(earlier)).failures}
+    status = read_status(backend.parsed())
+    configured = {each.id for top in status.resources for each in top.primitives() if not each.orphaned}
+    blocked = {each.resource for each in status.failures if each.task == "stop"}
+    for each in status.failures:
+        is_new = not each.interval_ms and (each.node, each.key, each.call) not in known
+        if is_new and each.resource not in blocked and {each.resource, base_name(each.resource)} & configured:
+            clean_up_failures(backend, base_name(each.resource), each.node)
+
+
+def _clear_in_file(backend: Backend, cib: Element, resource: str, node: str) -> None:
     after = clone(cib)
     element = next((each for each in descendants(after) if each.get("id") == resource), None)
     inside = {each.get("id", "") for each in descendants(element)} if element is not None else set()
@@ -51,7 +68,7 @@ def _forget_in_status(backend: Backend, cib: Element, resource: str, node: str) 
 
 
 def _counts(state: Element, names: set[str]) -> list[Element]:
-    """The attributes that count the failures of these resources on a node."""
+    """Return a node's fail-count and last-failure attributes for the given resources."""
     return [
         each
         for each in descendants(state)
@@ -62,7 +79,7 @@ def _counts(state: Element, names: set[str]) -> list[Element]:
 
 
 def _failed(state: Element, names: set[str]) -> list[Element]:
-    """The failures that the histories of these resources have, each with the entry of the same operation."""
+    """Return all history entries on a node that belong to failed operations of the given resources."""
     found = []
     for history in descendants(state):
         if history.tag == "lrm_resource" and base_name(history.get("id", "")) in names:

@@ -1,7 +1,7 @@
-"""A new key for the messages between the nodes, on all members, while everything goes on.
+"""Rotate the cluster's messaging key without downtime.
 
-Three changes, each made on all members before the next one: add the key, seal with it, drop the others. At any moment
-all have every key with which anybody seals. Wherever this ends, doing it again makes a new key and drops all others.
+Each of three steps completes on all members before the next begins: add the new key, send with it, and remove the old
+keys. Every member therefore always has every key in use. An interrupted rotation can simply be repeated.
 """
 
 from __future__ import annotations
@@ -12,15 +12,18 @@ from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import FilesChanged
 from heartbeat.config.authkeys import KEY_ID_MAX
-from heartbeat.crypto.key_box import close_box, new_secret
+from heartbeat.crypto.key_wrapping import new_secret, wrap_key
 from heartbeat.file_changes import AddKey, DropKeys, FileChange, KeyBox, Keys, SealWith
 from ipc import exit_codes
 
-AGAIN = "all nodes still hear each other; enter it again when that is mended"
+RETRY_ADVICE = "the nodes can still communicate. Fix the problem and run the command again"
 
 
-def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
-    """Returns the configured nodes that were off and have only the old key. Raises ClientError."""
+def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str, ...]:
+    """Replace the cluster's authentication key on all members.
+
+    Return the offline nodes, which did not receive the new key. Raises ClientError.
+    """
     members = _keys(client.change_files(None, trial=True))
     number = free_number(members.values())
     if number is None:
@@ -29,22 +32,22 @@ def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
         number = free_number(members.values())
         assert number is not None, "one key is left"
     secret = new_secret()
-    boxes = tuple(KeyBox(node, close_box(secret, keys.lock)) for node, keys in members.items())
+    boxes = tuple(KeyBox(node, wrap_key(secret, keys.lock)) for node, keys in members.items())
     names = ", ".join(members)
     steps: tuple[tuple[FileChange, str], ...] = (
-        (AddKey(number, boxes), f"key {number} is new on {names}"),
-        (SealWith(number), "all of them seal with it"),
-        (DropKeys(number), "the old keys are gone"),
+        (AddKey(number, boxes), f"added key {number} on {names}"),
+        (SealWith(number), "all members now use the new key"),
+        (DropKeys(number), "removed the old keys"),
     )
     off: tuple[str, ...] = ()
     for change, text in steps:
-        off = _everywhere(client.change_files(change))
-        tell(text)
+        off = _require_success(client.change_files(change))
+        on_progress(text)
     return off
 
 
 def free_number(members: Iterable[Keys]) -> int | None:
-    """The number after the newest key that no member uses; None where all are taken."""
+    """Return the next key number that no member uses, or None if all numbers are taken."""
     used = {key.number for keys in members for key in keys.keys}
     newest = max(keys.sealing for keys in members)
     in_turn = [(newest + step) % KEY_ID_MAX + 1 for step in range(KEY_ID_MAX)]
@@ -52,19 +55,25 @@ def free_number(members: Iterable[Keys]) -> int | None:
 
 
 def _drop_unused(client: Client, members: dict[str, Keys]) -> None:
-    """What attempts that were broken off have left fills the file."""
+    """Remove the unused keys that interrupted key rotations left in authkeys, so that their key numbers can be used
+    again.
+    """
     sealing = next(iter(members.values())).sealing
-    _everywhere(client.change_files(SealWith(sealing)))
-    _everywhere(client.change_files(DropKeys(sealing)))
+    _require_success(client.change_files(SealWith(sealing)))
+    _require_success(client.change_files(DropKeys(sealing)))
 
 
 def _keys(answer: FilesChanged) -> dict[str, Keys]:
-    _everywhere(answer)
+    _require_success(answer)
     return {each.node: each.taken.keys for each in answer.members if each.taken.keys is not None}
 
 
-def _everywhere(answer: FilesChanged) -> tuple[str, ...]:
-    """The nodes that are off. Raises ClientError where a member did not do it."""
+def _require_success(answer: FilesChanged) -> tuple[str, ...]:
+    """Check the members' replies to a change of authkeys.
+
+    Raise ClientError if the change failed on any member. Otherwise return the nodes that missed it because they are
+    offline.
+    """
     if answer.problems:
-        raise ClientError(exit_codes.ERROR, f"not every node could change its keys; {AGAIN}", answer.problems)
+        raise ClientError(exit_codes.ERROR, f"key rotation failed on some nodes, but {RETRY_ADVICE}", answer.problems)
     return answer.off

@@ -1,4 +1,4 @@
-"""Letting a resource run elsewhere, and taking the constraint back that did it once that changes nothing any more."""
+"""Move or ban a resource, and remove the constraint afterwards if it is no longer needed."""
 
 from __future__ import annotations
 
@@ -7,129 +7,133 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from cib.catalogue.runners import is_of_pacekeeper
-from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.move_constraints import ban, clear, for_the_whole, prefer
-from manage.actions.parameters import find_resource
-from manage.actions.waiting import OperationFailed, StillToDo, wait_until_idle
-from manage.backend import Backend
-from manage.configuration.plan import destinations_of, interruptions, steps_of
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.move_constraints import ban, clear, parent_scope_notice, prefer
+from manage.actions.resource_parameters import find_resource
+from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
+from manage.cib_backend import Backend
+from manage.common.suggested_fix import Remedy, remedy
+from manage.configuration.predicted_actions import destinations_of, interruptions, steps_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.remedy import Remedy, remedy
-from manage.simulation.explanation import text_lines, ways_out
-from manage.status.activity import placed_on
-from pengine.explain.resource import explain
-from pengine.local_zone import zone_here
+from manage.simulation.placement_explanation import remedies_for, text_lines
+from manage.status.queries import placed_on
+from pengine.explain.resource_placement import explain
+from pengine.local_timezone import process_zone
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 
 
 class Constrained(Struct, frozen=True):
-    """A constraint was made for a resource."""
+    """The result of a move or ban: the constraint that was created for the resource."""
 
     resource: str
     constraint: str
     left: str = ""
-    """The node that it was moved away from, where none was named for it to go to."""
+    """The node that the resource was moved away from, if no destination was given."""
     end: str = ""
-    """When it ends by itself, if it does."""
+    """The constraint's expiry time, or an empty string."""
     whole: str = ""
-    """Says so where it is about the clone that the resource is in."""
+    """A notice for the user if the constraint applies to the enclosing clone."""
 
     @property
     def remedy(self) -> Remedy:
-        """What removes the constraint."""
-        return remedy(CLEARING, self.resource, text="{} removes it")
+        """The advice for removing the constraint."""
+        return remedy(CLEAR_COMMAND, self.resource, text="To remove the constraint, run {}")
 
     @property
     def text(self) -> str:
-        """For people."""
+        """A message that describes the constraint and how to remove it."""
         if self.left:
-            end = f"{self.end}, or " if self.end else ""
-            effect = f"'{self.resource}' cannot run on {self.left} until {end}"
+            end = f" until {self.end}" if self.end else ""
+            effect = f", which bans '{self.resource}' from {self.left}{end}"
         else:
-            effect = f"it ends at {self.end}, or " if self.end else ""
-        return f"{self.whole}{'; ' * bool(self.whole)}{self.constraint} was made: {effect}{self.remedy}"
+            effect = f", which expires at {self.end}" if self.end else ""
+        return f"{self.whole}{'; ' * bool(self.whole)}created constraint {self.constraint}{effect}. {self.remedy}"
 
 
 class Relocated(Struct, frozen=True):
-    """Where a resource that was moved runs now, and whether the constraint had to stay for that."""
+    """The result of a completed move: the resource's nodes, and whether a constraint had to be kept."""
 
     resource: str
     nodes: tuple[str, ...]
     is_held: bool
     is_preferred: bool = False
-    """A preference for its node is there instead of the ban from its former one."""
+    """Whether the ban from the old node was replaced by a preference for the new node."""
     is_there: bool = True
-    """Whether it is where it was to go; else the constraint is gone."""
+    """Whether the resource reached its destination. If not, the constraint was removed."""
 
 
 def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, force: bool = False) -> Constrained:
-    """Let a resource run on a node, or away from where it is. `end`: see `prefer`. Raises ActionError.
+    """Move a resource to `node`, or away from its current node. Raises ActionError.
 
-    With `force` also where it runs there already, so that it stays.
+    `end` is the constraint's expiry time. `force` creates the constraint even if the resource already runs on `node`.
     """
     name = find_resource(copy, resource).get("id", "")
     here = placed_on(copy.cib, name)
-    whole = for_the_whole(copy, name)
+    whole = parent_scope_notice(copy, name)
     if not node:
-        return Constrained(name, ban(copy, name, _only(name, here, "to move it to"), end=end), here[0], end, whole)
+        return Constrained(
+            name, ban(copy, name, _single_node(name, here, "to move it to"), end=end), here[0], end, whole
+        )
     if here == [node] and not force:
-        raise ActionError(1, f"'{name}' runs on {node} already: use force to keep it there by a constraint")
+        raise ActionError(
+            1, f"'{name}' is already running on {node}. To pin it there, run 'crm resource move {name} {node} force'"
+        )
     return Constrained(name, prefer(copy, name, node, end=end), end=end, whole=whole)
 
 
 def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
-    """Refuse a move that would not let the resource run on the node, or where none is named on any other.
+    """Raise ActionError with the scheduler's reason if a move would not succeed.
 
-    `copy` has the constraint already. Raises ActionError with the reason.
+    `copy` already contains the constraint. If `node` is empty, any destination is acceptable.
     """
     data = copy.document
     nodes = destinations_of(data, moved.resource)
     if nodes and (not node or node in nodes):
         return
     where = f"on {node}" if node else "anywhere else"
-    state = unpack(data, zone_here(), as_run=is_of_pacekeeper(data.root))
+    state = unpack(data, process_zone(), as_run=is_of_pacekeeper(data.root))
     explanation = explain(schedule(state, int(time.time()), complete=True).cluster, moved.resource, node or None)
     reason = text_lines(explanation)[0]
-    ways = (way for part in explanation.parts for way in ways_out(part, on_one_node=bool(node)))
-    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEARING))
+    ways = (way for part in explanation.parts for way in remedies_for(part, on_one_node=bool(node)))
+    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEAR_COMMAND))
     raise ActionError(1, f"'{moved.resource}' was not moved: it would not run {where}: {reason}", details)
 
 
-CLEARING = "crm resource clear"
-"""What removes a constraint that is only being made."""
+CLEAR_COMMAND = "crm resource clear"
+"""The command that removes move and ban constraints."""
 
 
-def keep_from(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -> Constrained:
-    """Keep a resource from a node, or from where it is. Raises ActionError."""
+def ban_from_node(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -> Constrained:
+    """Ban a resource from `node`, or from its current node. Raises ActionError."""
     name = find_resource(copy, resource).get("id", "")
-    node = node or _only(name, placed_on(copy.cib, name), "to ban it from")
-    return Constrained(name, ban(copy, name, node, end=end), end=end, whole=for_the_whole(copy, name))
+    node = node or _single_node(name, placed_on(copy.cib, name), "to ban it from")
+    return Constrained(name, ban(copy, name, node, end=end), end=end, whole=parent_scope_notice(copy, name))
 
 
-def _only(resource: str, nodes: list[str], wanted: str) -> str:
+def _single_node(resource: str, nodes: list[str], wanted: str) -> str:
     if len(nodes) != 1:
-        raise ActionError(1, f"'{resource}' runs {', '.join(nodes) or 'nowhere'}: name the node {wanted}")
+        raise ActionError(1, f"'{resource}' is running on {', '.join(nodes) or 'no node'}: specify the node {wanted}")
     return nodes[0]
 
 
-def settle(
+def finish_move(
     backend: Backend,
     resource: str,
-    tell: Callable[[StillToDo | OperationFailed], None],
+    on_progress: Callable[[PendingActions | OperationFailed], None],
     *,
     node: str = "",
     left: str = "",
     force: bool = False,
 ) -> Relocated:
-    """Wait until a move is done, and take back what it made, unless something would run elsewhere without it.
+    """Wait for a resource move to finish, then remove the location constraint that caused it.
 
-    `node` is where the resource was to go, `left` where it was not to stay.
-    A ban that would have to stay becomes a preference: else a cluster of two could not help when the new node fails.
-    Raises ActionError and what `edit` raises.
+    Keep the constraint if its removal would interrupt a resource. If the constraint to keep is a ban, replace it with a
+    preference for the new node, so that a two-node cluster can still fail over. `node` is the destination, and `left`
+    is the node that the resource is leaving. Raises ActionError, BackendError or LanguageError.
     """
-    wait_until_idle(backend, tell)
+    wait_until_idle(backend, on_progress)
     copy = read_copy(backend)
     name = find_resource(copy, resource).get("id", "")
     nodes = tuple(placed_on(copy.cib, name))

@@ -1,6 +1,6 @@
-"""Moving and banning resources by constraints, and taking those constraints away again.
+"""Create and remove the `cli-prefer-` and `cli-ban-` location constraints.
 
-Source: Pacemaker's crm_resource --move, --ban and --clear (names and form of the constraints).
+Their names and structure match Pacemaker's crm_resource --move, --ban and --clear.
 """
 
 from __future__ import annotations
@@ -12,12 +12,13 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.configuration.nesting import Nesting
+from manage.actions import rolling_restart_record
+from manage.actions.edit_configuration import ActionError
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import Remedy, advise
+from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.ground.remedy import Remedy, advise
 
 _PREFER, _BAN = "cli-prefer-", "cli-ban-"
 _DURATION = re.compile(r"P(?:(\d+)W)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$")
@@ -27,10 +28,7 @@ _UNITS = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days", "w": "weeks
 
 
 def lifetime_end(text: str, now: datetime.datetime) -> str:
-    """The end of a duration from now (PT5M, or 5m as elsewhere), or the time itself, as constraints have it.
-
-    Raises ActionError.
-    """
+    """Convert a duration (PT5M or 5m) or a date to a constraint's UTC expiry time. Raises ActionError."""
     match = _DURATION.match(text)
     if match and any(match.groups()):
         weeks, days, hours, minutes, seconds = (int(part or 0) for part in match.groups())
@@ -72,7 +70,7 @@ def _drop(copy: WorkingCopy, identifiers: list[str]) -> list[str]:
 
 def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, score: str, role: str, end: str) -> None:
     section = section_for(copy.document, "rsc_location")
-    named, add = Nesting.of(copy.root).nameable(resource), copy.document.add
+    named, add = Nesting.of(copy.root).constraint_target(resource), copy.document.add
     if not end:
         add(
             section,
@@ -96,9 +94,9 @@ def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, sco
 
 
 def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
-    """Let a resource run on a node (`cli-prefer-…`); a ban from that node goes. Returns the constraint's id."""
+    """Create a `cli-prefer-` constraint for a node, remove any ban from that node, and return the new ID."""
     node = _checked_node(copy, node)
-    made = _made_for(copy, resource)
+    made = _move_constraints_of(copy, resource)
     others = [each.get("id", "") for each in made if each.get("id", "").startswith(_PREFER) or node_of(each) == node]
     _drop(copy, [f"cli-prefer-{resource}", f"cli-ban-{resource}-on-{node}", *others])
     _constrain(copy, f"cli-prefer-{resource}", resource, node, "INFINITY", role, end)
@@ -106,7 +104,7 @@ def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", e
 
 
 def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
-    """Keep a resource from a node (`cli-ban-…-on-…`). Returns the constraint's id."""
+    """Create a `cli-ban-` constraint for a node and return its ID."""
     node = _checked_node(copy, node)
     identifier = f"cli-ban-{resource}-on-{node}"
     _drop(copy, [identifier])
@@ -114,41 +112,60 @@ def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end:
     return identifier
 
 
-def ban_for_now(copy: WorkingCopy, resource: str, node: str) -> str:
-    """As `ban`, beside whatever ban there is; for `lift`. If it is left behind, it counts as left of a ban."""
+def ban_for_restart(copy: WorkingCopy, resource: str, node: str) -> str:
+    """Ban a resource from a node temporarily, in order to restart it there, and return the constraint's ID.
+
+    Existing bans are not affected. Remove the constraint with `lift_ban`. If the caller dies first, the constraint
+    remains like any other ban, and `crm resource clear` removes it.
+    """
     identifier = f"{_BAN}{resource}-on-{node}-for-restart"
     _drop(copy, [identifier])
     _constrain(copy, identifier, resource, node, "-INFINITY", "Started", "")
     return identifier
 
 
-def lift(copy: WorkingCopy, identifier: str) -> None:
+def lift_ban(copy: WorkingCopy, identifier: str) -> None:
     """Remove one ban."""
     _drop(copy, [identifier])
 
 
 def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
-    """Remove what move and ban made for a resource (with `node`: of that node only). Returns the ids removed."""
+    """Remove a resource's move and ban constraints, optionally for one node only. Return their IDs."""
     if node:
         node = _checked_node(copy, node)
-    return _drop(copy, [each.get("id", "") for each in _made_for(copy, resource) if node in ("", node_of(each))])
+    return _drop(
+        copy, [each.get("id", "") for each in _move_constraints_of(copy, resource) if node in ("", node_of(each))]
+    )
 
 
-def _made_for(copy: WorkingCopy, resource: str) -> list[Element]:
-    """What move and ban made for a resource, also under a name that it had then, or for a part of it that is cloned."""
-    names = (resource, Nesting.of(copy.root).nameable(resource))
-    constraints = children(section_for(copy.document, "rsc_location"))
-    return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]
+def _move_constraints_of(copy: WorkingCopy, resource: str) -> list[Element]:
+    """Return the constraints that `move` and `ban` created for a resource or its enclosing clone.
+
+    They are found even if the resource has since been renamed.
+    """
+    names = (resource, Nesting.of(copy.root).constraint_target(resource))
+    return [each for each in _move_constraints(copy) if each.get("rsc") in names]
 
 
-def for_the_whole(copy: WorkingCopy, resource: str) -> str:
-    """What is to be said where a move or ban holds for more than what was named; else empty."""
+def _move_constraints(copy: WorkingCopy) -> list[Element]:
+    """Return all move and ban constraints, except the bans with which an unfinished rolling restart protects data."""
+    run = rolling_restart_record.read(copy.document)
+    in_use = set(rolling_restart_record.bans(copy.document, run.key).values()) if run else set()
+    return [
+        each
+        for each in children(section_for(copy.document, "rsc_location"))
+        if each.get("id", "").startswith((_PREFER, _BAN)) and each.get("id") not in in_use
+    ]
+
+
+def parent_scope_notice(copy: WorkingCopy, resource: str) -> str:
+    """Return a notice if a move or ban applies to the resource's parent, otherwise an empty string."""
     why = Nesting.of(copy.root).why_hidden(resource)
-    return f"{why}: the constraint is about that" if why else ""
+    return f"{why}, so the constraint applies to that parent resource" if why else ""
 
 
 def node_of(element: Element) -> str:
-    """The node that a constraint of move or ban is about."""
+    """Return the node that a move or ban constraint refers to."""
     if element.get("node"):
         return element.get("node", "")
     return next(
@@ -158,26 +175,21 @@ def node_of(element: Element) -> str:
 
 
 class MoveConstraint(Struct, frozen=True):
-    """A constraint that move or ban left."""
+    """A constraint that remains from an earlier move or ban."""
 
     constraint: str
     resource: str
 
     @property
     def text(self) -> str:
-        """What it is."""
-        return f"constraint {self.constraint} is left of a move or ban"
+        return f"constraint {self.constraint} remains from an earlier move or ban"
 
     @property
     def remedy(self) -> Remedy:
-        """What removes it."""
+        """The advice for removing the constraint."""
         return advise("Remove the constraint, which may move the resource", "crm resource clear", self.resource)
 
 
 def leftovers(copy: WorkingCopy) -> list[MoveConstraint]:
-    """The constraints that move and ban left."""
-    return [
-        MoveConstraint(element.get("id", ""), element.get("rsc", ""))
-        for element in children(section_for(copy.document, "rsc_location"))
-        if element.get("id", "").startswith((_PREFER, _BAN))
-    ]
+    """Return the constraints that remain from earlier moves and bans."""
+    return [MoveConstraint(each.get("id", ""), each.get("rsc", "")) for each in _move_constraints(copy)]

@@ -1,6 +1,6 @@
-"""Values of parameters in files of each node, in the place of the CIB: written, removed and compared on all nodes.
+"""Write, remove and compare secret parameter values, which are stored in files on each node instead of the CIB.
 
-Source: Pacemaker's cibsecret, for what is done; where the files are is ours (`ipc.secret_files`).
+The behaviour follows Pacemaker's cibsecret. `ipc.access.secret_files` defines the file locations.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from typing import TypeVar
 from msgspec import Struct
 
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from ipc.modes import confine, make_directory
-from ipc.secret_files import NoSecret, read_secret, secret_path
-from manage.actions.other_nodes import NodeResult, is_here, run_on, why
-from manage.ground.failure import Failure
-from manage.ground.whole_files import write_whole
+from ipc.access.secret_files import NoSecret, read_secret, secret_path
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import confine, make_directory
+from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
+from manage.common.atomic_files import write_atomically
+from manage.common.tool_error import Failure
 
 _T = TypeVar("_T")
 _TIMEOUT_S = 30.0
@@ -30,62 +30,72 @@ _ABSENT = "absent"
 
 
 class Secret(Struct, frozen=True):
-    """A parameter whose value is in files."""
+    """A resource parameter whose value is stored in a file on each node."""
 
     resource: str
     name: str
 
     @property
     def path(self) -> str:
-        """The file, which is the same on all nodes. Raises Failure."""
-        return str(_told(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
+        """The path of the secret's file, which is the same on all nodes. Raises Failure."""
+        return str(_convert_errors(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
 
     def read(self) -> str:
-        """The value that this node has. Raises Failure."""
-        return _told(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
+        """Return the value stored on this node. Raises Failure."""
+        return _convert_errors(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
+
+    def has_value(self, value: str) -> bool:
+        """Return whether this node stores the given value."""
+        try:
+            return self.read() == value
+        except Failure:
+            return False
 
     def write(self, value: str, nodes: Sequence[str]) -> list[str]:
-        """Put the value on this node, which must work, and on others; returns where that failed, and why."""
+        """Store the value locally and then on the other nodes. Return their errors; a local error raises Failure."""
         path = self.path
         _make_directory(path)
-        write_whole(path, value.encode(), 0o600)
-        others = [node for node in nodes if not is_here(node)]
+        write_atomically(path, value.encode(), 0o600)
+        others = [node for node in nodes if not is_local_node(node)]
         return _failures(run_on(others, ["sh", "-c", _WRITE, "sh", path], _TIMEOUT_S, value.encode()))
 
     def remove(self, nodes: Sequence[str]) -> list[str]:
-        """Remove the file everywhere; returns where that failed, and why."""
+        """Remove the secret's file from the given nodes, and return any error messages."""
         return _failures(run_on(nodes, ["rm", "-f", "--", self.path], _TIMEOUT_S))
 
     def compare(self, nodes: Sequence[str]) -> dict[str, str]:
-        """What is wrong with the file of each node, measured by this node's; empty where it is the same."""
+        """Compare this secret's file on each other node with the local file.
+
+        Return an error message for each node, which is empty if the files match.
+        """
         self.read()
         with open(self.path, "rb") as file:
             ours = sha256(file.read()).hexdigest()
         script = f'if [ -e "$1" ]; then sha256sum <"$1"; else echo {_ABSENT}; fi'
         found = {}
-        others = [node for node in nodes if not is_here(node)]
+        others = [node for node in nodes if not is_local_node(node)]
         for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
-            said = ran.out.split()[:1]
+            output = ran.out.split()[:1]
             if ran.code:
-                found[ran.node] = f"could not be looked at: {why(ran)}"
-            elif said == [_ABSENT]:
-                found[ran.node] = "there is no value"
+                found[ran.node] = f"could not be checked: {command_error_text(ran)}"
+            elif output == [_ABSENT]:
+                found[ran.node] = "the value is missing"
             else:
-                found[ran.node] = "" if said == [ours] else "another value"
+                found[ran.node] = "" if output == [ours] else "the value differs"
         return found
 
 
-def kept_secrets() -> list[Secret]:
-    """Those of this node, sorted. Raises Failure."""
+def stored_secrets() -> list[Secret]:
+    """Return the secrets stored on this node, sorted. Raises Failure."""
     top = NodeDirectories.from_environment().state / "secrets"
     try:
-        # Not by a pattern, which takes what may not be read for empty.
+        # Avoid glob(), which treats an unreadable directory as empty.
         found = sorted(path for own in top.iterdir() if own.is_dir() for path in own.iterdir())
         return [Secret(path.parent.name, path.name) for path in found if path.suffix != ".new"]
     except FileNotFoundError:
         return []
     except OSError as error:
-        raise Failure(exit_codes.NO_PERMISSION, f"{top} can't be read: {error.strerror}") from None
+        raise Failure(exit_codes.NO_PERMISSION, f"cannot read {top}: {error.strerror}") from None
 
 
 def _make_directory(path: str) -> None:
@@ -97,14 +107,14 @@ def _make_directory(path: str) -> None:
             make_directory(directory, 0o700)
             confine(directory, 0o700)
     except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot make {own}: {error.strerror}") from None
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {own}: {error.strerror}") from None
 
 
 def _failures(all_ran: list[NodeResult]) -> list[str]:
     return [f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}" for ran in all_ran if ran.code]
 
 
-def _told(read: Callable[[], _T]) -> _T:
+def _convert_errors(read: Callable[[], _T]) -> _T:
     try:
         return read()
     except NoSecret as error:

@@ -1,21 +1,22 @@
-"""Granting, revoking and forgetting tickets, with what must be known before."""
+"""Grant, revoke and delete tickets, with safety checks."""
 
 from __future__ import annotations
 
 from cib.requests import Request
 from cib.tree.xml import Element
 from ipc import exit_codes
-from manage.actions.editing import ActionError
-from manage.backend import Backend, BackendError
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend, BackendError
 from manage.tickets import TicketAttributes, change, removal, states, tickets
 
 
 def change_ticket(
     backend: Backend, root: Element, name: str, wanted: dict[str, str], removed: list[str], *, force: bool
 ) -> None:
-    """Set and remove attributes of a ticket; `root` is the CIB as it is.
+    """Set the attributes in `wanted` on a geo-cluster ticket, and delete those in `removed`.
 
-    Raises ActionError where it is granted or revoked without `force`: nobody here knows about the other sites.
+    `root` is the current CIB. Granting or revoking the ticket raises ActionError unless `force` is set, because this
+    cluster cannot check which other site holds it.
     """
     if not force:
         if TicketAttributes(name, wanted).granted:
@@ -25,8 +26,11 @@ def change_ticket(
     _apply(backend, [change(root, name, wanted, removed)])
 
 
-def forget_ticket(backend: Backend, root: Element, name: str, *, force: bool) -> None:
-    """Delete all that this site knows of a ticket. Raises ActionError; for one that is granted without `force`."""
+def delete_ticket_state(backend: Backend, root: Element, name: str, *, force: bool) -> None:
+    """Delete a geo-cluster ticket's state at this site.
+
+    Raise ActionError if the ticket is unknown. Also raise it if the ticket is granted, unless `force` is set.
+    """
     if not states(root, name):
         raise ActionError(exit_codes.NO_SUCH, f"No such ticket '{name}'")
     if tickets(root)[name].granted and not force:
@@ -47,15 +51,16 @@ def _forbidden(reasons: tuple[str, ...]) -> ActionError:
 
 def _granting(name: str) -> tuple[str, ...]:
     return (
-        f"Nobody here can tell whether another site has '{name}' already: then both would run what depends on it.",
-        "Make sure that none has, and say --force.",
+        f"This cluster cannot check whether '{name}' is granted to another site. If it is, both sites "
+        "would run the dependent resources, which can corrupt data.",
+        "Verify that no other site holds the ticket, then repeat the command with --force.",
     )
 
 
 def _revoking(name: str) -> tuple[str, ...]:
     return (
-        f"Without '{name}' the loss-policy of each constraint that needs it takes effect:",
+        f"Revoking '{name}' triggers the loss-policy of each constraint that depends on it. To list them:",
         f"  crm_ticket --ticket {name} --constraints",
-        f"To stop these resources in order first: crm_ticket --ticket {name} --standby",
-        "To revoke it nevertheless, say --force.",
+        f"To stop these resources cleanly first: crm_ticket --ticket {name} --standby",
+        "To revoke the ticket anyway, repeat the command with --force.",
     )

@@ -7,18 +7,21 @@ from collections.abc import Collection, Iterator, Sequence
 from cib.configuration import cluster_options, voters
 from cib.document import Document
 from crmd.messages import NodeFiles
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 from heartbeat.file_changes import WatchdogNow
 from ipc import exit_codes
+from manage.common.suggested_fix import advise
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import unreached_nodes
-from manage.ground.failure import Failure
-from manage.ground.remedy import advise
-from manage.status.finding import RISK, UNSEEN, Finding
+from manage.status.health_finding import RISK, UNSEEN, Finding
 from stonith.device import is_same_node
 
 
 def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, WatchdogNow | None]:
-    """Return the watchdogs that the configuration uses for fencing, by node. None if a node does not report it."""
+    """Return the watchdog state of each member for which watchdog fencing is configured, keyed by node name.
+
+    The value is None for a node that does not report its state.
+    """
     options = cluster_options(document)
     if not (options.stonith_enabled and options.watchdog_timeout_ms):
         return {}
@@ -30,8 +33,10 @@ def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, Wat
     }
 
 
-def about_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterator[Finding]:
-    """Report each watchdog that fencing relies on and that is not known to be armed."""
+def check_fencing_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterator[Finding]:
+    """Yield a health finding for each node that relies on watchdog fencing but whose watchdog is not known to
+    be armed.
+    """
     options = cluster_options(document)
     if not members and options.stonith_enabled and options.watchdog_timeout_ms:
         yield Finding.of(UNSEEN, "fencing.watchdog-unknown", "the nodes did not report their watchdogs")
@@ -48,7 +53,7 @@ def about_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterato
             cause = f"its watchdog timeout is {watchdog.timeout_ms}ms, but {watchdog.needed_ms}ms is required"
             advice = advise("Shorten the deadtime, or use a watchdog that supports the required timeout")
         else:
-            cause = "it is waiting for answers from a majority of the nodes"
+            cause = "the node is still waiting to hear from a majority of the cluster nodes"
             advice = advise("Check its links", "heartbeat status", on=node)
         summary = f"watchdog fencing does not work for {node}"
         yield Finding.of(RISK, "fencing.watchdog-unarmed", summary, cause, remedy=advice, node=node)
@@ -56,11 +61,14 @@ def about_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterato
 
 def watchdog_problems(document: Document, members: Sequence[NodeFiles]) -> Iterator[str]:
     """Yield one sentence for each member whose watchdog cannot fence it."""
-    return (each.text for each in about_watchdogs(document, members) if each.level == RISK)
+    return (each.text for each in check_fencing_watchdogs(document, members) if each.level == RISK)
 
 
 def refuse_loss_of_fencing(document: Document, leaving: Collection[str]) -> None:
-    """Raise Failure if removing these nodes would leave too few for watchdog fencing, and no device replaces it."""
+    """Raise Failure if removing the nodes `leaving` would leave the cluster without fencing.
+
+    This happens if too few nodes remain for watchdog fencing and no fence device can be used instead.
+    """
     options = cluster_options(document)
     fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
     members = list(voters(document))

@@ -1,4 +1,4 @@
-"""Asking agents of this node: what they say of themselves, whether they take parameters, one of their actions."""
+"""Run an agent action as a local subprocess, bypassing the executor."""
 
 from __future__ import annotations
 
@@ -11,27 +11,27 @@ from functools import cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 from lrmd.agent_environment import exit_reason
-from lrmd.agents import AgentFinder
-from lrmd.class_codes import SCRIPTS, to_ocf
+from lrmd.agent_finder import AgentFinder
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
+from lrmd.exit_code_mapping import SCRIPTS, to_ocf
 from lrmd.messages import OcfExit, Operation, OperationStatus
 from lrmd.systemd.drop_in import PAST_THE_CLUSTER
-from ocf.program_output import until_its_end
+from ocf.lib.program_output import read_until_exit
 
-_ONLY_LOOK = ("meta-data", "metadata", "validate-all", "list")
-"""Actions that need no place for a state; whoever asks for them may not be able to make it."""
+_STATELESS_ACTIONS = ("meta-data", "metadata", "validate-all", "list")
+"""Actions that need no state directory. The caller may lack permission to create one."""
 
 
 _SHELL = "/bin/sh"
 INHERITED = os.environ
-"""What an agent's process gets from ours, as every program does."""
+"""The environment that agent processes inherit."""
 
 
-class Answered(Struct, frozen=True):
-    """How an agent's action ended, and what it said. `reason`: why it failed, as far as that is known."""
+class LocalAgentResult(Struct, frozen=True):
+    """The exit code and output of an agent action. `reason` explains a failure, if the cause is known."""
 
     code: int
     status: OperationStatus
@@ -41,68 +41,68 @@ class Answered(Struct, frozen=True):
 
     @property
     def out(self) -> str:
-        """Its standard output."""
+        """The agent's decoded standard output."""
         return self.output.decode(errors="replace")
 
     @property
     def err(self) -> str:
-        """Its standard error."""
+        """The agent's decoded standard error."""
         return self.errors.decode(errors="replace")
 
 
 @cache
 def finder() -> AgentFinder:
-    """The executor's own way to find agents, so that what is asked is what is run."""
+    """Return the object that resolves agent names to programs. It finds the same programs as the executor (lrmd)."""
     directories = NodeDirectories.from_environment()
     return AgentFinder(directories, directories.run / "commands", INHERITED)
 
 
-def ask_agent(operation: Operation, file: str = "") -> Answered:
-    """Run an action here and now, past the cluster, and wait for it as long as the operation may take.
+def run_agent_locally(operation: Operation, file: str = "") -> LocalAgentResult:
+    """Run an agent action locally, bypassing the cluster, and wait up to the operation's timeout.
 
-    `file`: where an OCF agent lies that is not installed.
+    To run an OCF agent that is not installed, pass its path as `file`.
     """
     try:
         how = finder().in_file(file, operation) if file else finder().prepare(operation)
         if isinstance(how, ImmediateResult):
-            return Answered(how.exit_code, OperationStatus.DONE, "", how.output.encode())
-        if operation.action not in _ONLY_LOOK:
+            return LocalAgentResult(how.exit_code, OperationStatus.DONE, "", how.output.encode())
+        if operation.action not in _STATELESS_ACTIONS:
             finder().provide_state_directory()
         ran = _run(how, operation.timeout_ms)
         if how.standard not in SCRIPTS or ran.status is not OperationStatus.DONE:
             return ran
         return replace(ran, code=to_ocf(how.standard, operation.action, ran.code, ran.out, ran.err))
     except AgentNotFound as error:
-        return Answered(error.exit_code, error.status, str(error))
+        return LocalAgentResult(error.exit_code, error.status, str(error))
     except OSError as error:
-        return Answered(OcfExit.NOT_INSTALLED, OperationStatus.ERROR, f"it can't be run: {error.strerror}")
+        return LocalAgentResult(OcfExit.NOT_INSTALLED, OperationStatus.ERROR, f"cannot run the agent: {error.strerror}")
 
 
-def _run(how: Launch, timeout_ms: int) -> Answered:
-    with _begin(*_command(how)) as process:
+def _run(how: Launch, timeout_ms: int) -> LocalAgentResult:
+    with _spawn(*_command(how)) as process:
         try:
-            output, errors = until_its_end(process, how.standard_input, timeout_ms / 1000)
+            output, errors = read_until_exit(process, how.standard_input, timeout_ms / 1000)
         except BaseException as error:
-            # With what it started: an agent's child that goes on would act on the resource unseen.
+            # Kill the whole process group. A surviving child could keep acting on the resource unnoticed.
             os.killpg(process.pid, signal.SIGKILL)
             if not isinstance(error, subprocess.TimeoutExpired):
                 raise
-            reason = f"it did not end within {timeout_ms} ms"
-            return Answered(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason)
+            reason = f"the agent timed out after {timeout_ms} ms"
+            return LocalAgentResult(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason)
     text = errors.decode(errors="replace")
-    return Answered(process.returncode, OperationStatus.DONE, exit_reason(text), output, errors)
+    return LocalAgentResult(process.returncode, OperationStatus.DONE, exit_reason(text), output, errors)
 
 
-def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
+def _spawn(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
     try:
         return subprocess.Popen(
             command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            start_new_session=True, umask=0o022,  # as the executor's: what agents note of their state is theirs alone
+            start_new_session=True, umask=0o022,  # as in the executor: only the owner may write state files
         )  # fmt: skip
     except OSError as error:
         if error.errno != errno.ENOEXEC or command[0] == _SHELL:
             raise
-    return _begin([_SHELL, *command], environment)  # a script without `#!`, as the executor runs it
+    return _spawn([_SHELL, *command], environment)  # Like the executor, run a script without `#!` in sh.
 
 
 def _command(how: Launch) -> tuple[list[str], dict[str, str]]:

@@ -1,14 +1,35 @@
-"""Timeouts that agents advise for their operations."""
+"""Show and apply the operation timeouts that agents recommend."""
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from cib.tree.xml import Element, children
 from manage.agents.metadata import read_metadata
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
 
 BUILT_IN_TIMEOUT = "20s"
-"""What an operation has for which nobody says anything. Source: Pacemaker Explained, "Operation properties"."""
+"""The timeout that applies if none is configured. Source: Pacemaker Explained, "Operation properties"."""
+
+
+class OperationTimeout(Struct, frozen=True):
+    """The effective timeout of an operation. Times are written as in the configuration, such as `20s`."""
+
+    task: str
+    interval: str
+    timeout: str
+    origin: str
+    """`configured`, `op_defaults` or `built in`."""
+    advised: str | None
+    """The timeout that the agent recommends."""
+
+    @property
+    def line(self) -> str:
+        """The timeout as a line of text."""
+        every = f" every {self.interval}" if self.interval.strip("0smhu") else ""
+        advice = f"; the agent advises {self.advised}" if self.advised not in (None, self.timeout) else ""
+        return f"{self.task}{every}: timeout {self.timeout} ({self.origin}){advice}"
 
 
 def _primitive(copy: WorkingCopy, name: str) -> Element:
@@ -19,7 +40,7 @@ def _primitive(copy: WorkingCopy, name: str) -> Element:
 
 
 def _advised_timeouts(element: Element) -> dict[str, str] | None:
-    """By operation; None where the agent is not on this node."""
+    """Return the agent's recommended timeout for each operation, or None if the agent is not installed."""
     metadata = read_metadata(element.get("class", ""), element.get("provider", ""), element.get("type", ""))
     if metadata is None:
         return None
@@ -30,10 +51,10 @@ def _advised_timeouts(element: Element) -> dict[str, str] | None:
     return advised
 
 
-def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
-    """The timeouts and intervals in force for a primitive, with where each is from, and the agent's advice.
+def operation_timeouts(copy: WorkingCopy, name: str) -> list[OperationTimeout]:
+    """List a primitive's operations with their effective timeout, its origin and the agent's recommendation.
 
-    Raises LanguageError for what is no primitive.
+    Raises LanguageError if `name` is not a primitive.
     """
     element = _primitive(copy, name)
     advised = _advised_timeouts(element) or {}
@@ -41,19 +62,17 @@ def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
     own = [op for part in children(element) if part.tag == "operations" for op in children(part) if op.tag == "op"]
     present = [(op.get("name", ""), op.get("interval", "0"), op.get("timeout", "")) for op in own]
     present += [(task, "0", "") for task in ("start", "stop") if task not in {each[0] for each in present}]
-    lines = [f"{name}:"]
+    found = []
     for task, interval, timeout in present:
         value, origin = (timeout, "configured") if timeout else (general, "op_defaults")
         if not value:
             value, origin = BUILT_IN_TIMEOUT, "built in"
-        every = f" every {interval}" if interval.strip("0smhu") else ""
-        advice = f"; the agent advises {advised[task]}" if advised.get(task, value) != value else ""
-        lines.append(f"  {task}{every}: timeout {value} ({origin}){advice}")
-    return lines
+        found.append(OperationTimeout(task, interval, value, origin, advised.get(task)))
+    return found
 
 
 def general_timeout(copy: WorkingCopy) -> str:
-    """What an operation gets that has no timeout of its own."""
+    """Return the timeout for operations that do not set their own."""
     return _op_default(copy) or BUILT_IN_TIMEOUT
 
 
@@ -67,11 +86,16 @@ def _default_timeout(section: Element) -> str:
 
 
 def apply_advised_timeouts(copy: WorkingCopy, name: str) -> None:
-    """Give a primitive's operations the advised timeouts, and add start and stop. Raises LanguageError."""
+    """Set a primitive's operation timeouts to those that its agent recommends, adding start and stop operations.
+
+    Raises LanguageError.
+    """
     element = _primitive(copy, name)
     advised = _advised_timeouts(element)
     if advised is None:
-        raise LanguageError("", f"the agent of '{name}' is not on this node, so that its advice is not known")
+        raise LanguageError(
+            "", f"cannot read the recommended timeouts of '{name}': its agent is not installed on this node"
+        )
     operations = next((child for child in children(element) if child.tag == "operations"), None)
     if operations is None:
         operations = copy.document.add(element, "operations")

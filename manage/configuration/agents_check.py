@@ -1,6 +1,6 @@
-"""Whether the agents of primitives exist, and take what they are given.
+"""Check that the agent of each primitive is installed and accepts the configured parameters.
 
-The schema can't know it, and a cluster that starts an agent which is not there only says so as a failure, later.
+Schema validation cannot detect these errors, which would otherwise appear later as failed operations.
 """
 
 from __future__ import annotations
@@ -10,12 +10,12 @@ from functools import cache
 from typing import Protocol
 
 from cib.configuration import remote_nodes
-from cib.tree.name_values import values_of
+from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
-from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
+from cib.values.validation_reports import Report
 from crmd.client import ClientError
-from crmd.recorded.fencing_link import SELF_FENCING
+from crmd.recorded.fencer_adapter import SELF_FENCING
 from ipc.agent_classes import WITH_PARAMETERS
 from manage.agents.metadata import (
     AgentMetadata,
@@ -25,38 +25,42 @@ from manage.agents.metadata import (
     read_metadata,
     standards,
 )
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.advised_timeouts import general_timeout
 from manage.configuration.sections import configuration_in
-from manage.configuration.units_check import UnitsCheck
+from manage.configuration.systemd_units_check import UnitsCheck
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import did_you_mean
-from manage.language.agents import agent_text
+from manage.language.agent_names import agent_text
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
-"""Parameters of every stonith resource that no fence agent knows."""
-GIVEN_BY_THE_CLUSTER = frozenset({"action", "port", "plug", "nodename"})
-"""Parameters that fence agents require, and that the cluster gives."""
+"""Fence device parameters that are meant for the cluster, not the agent."""
+CLUSTER_SUPPLIED_PARAMETERS = frozenset({"action", "port", "plug", "nodename"})
+"""Required fence agent parameters that the cluster supplies itself."""
 SHORT_TIMEOUT = "agent.timeout.short"
 """The code for an explicit timeout below the agent's advice. It is usually deliberate, so the shell omits it."""
-_SAYS_WHOM = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
+_TARGET_PARAMETERS = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
 _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
 
 class AgentSource(Protocol):
-    """Who knows the agents that this process can't find, because its environment is another than the executor's."""
+    """An interface for requesting agent metadata from the executor (lrmd).
+
+    It is used when this process cannot find an agent. The executor may still find it, because its environment can
+    differ.
+    """
 
     def metadata(self, agent: str) -> bytes:
         """The agent's meta-data. Raises crmd.client.ClientError."""
 
 
 def check_agents(copy: WorkingCopy, executor: AgentSource | None, *, whole: bool = False) -> list[Report]:
-    """Report agents that are not on this node, and parameters that are missing or unknown to the agent.
+    """Report agents that are not installed on this node, and missing or unknown parameters.
 
-    Only new and changed primitives are checked unless `whole` is set. Without an executor only those agents are known
-    that this process finds.
+    Only new and changed primitives are checked unless `whole` is set. `executor` is queried for agents that this
+    process cannot find.
     """
     chosen = list(copy.root.iter("primitive")) if whole else changed_primitives(copy)
-    units, known = UnitsCheck(copy.cib), _asking(executor)
+    units, known = UnitsCheck(copy.cib), _metadata_lookup(executor)
     reports = [report for each in chosen for report in _check_agent(copy, each, known, units, timeouts=whole)]
     if whole:
         return reports + check_unique(copy.cib, known)
@@ -64,39 +68,42 @@ def check_agents(copy: WorkingCopy, executor: AgentSource | None, *, whole: bool
 
 
 def changed_primitives(copy: WorkingCopy) -> list[Element]:
-    """Return the primitives that are new or changed, or whose template is."""
+    """Return the primitives that are new or changed, or that use a new or changed resource template."""
     before = {each.get("id"): to_line(each) for each in configuration_in(copy.base).iter("primitive", "template")}
     now = list(copy.root.iter("primitive", "template"))
     changed = {each.get("id", "") for each in now if before.get(each.get("id")) != to_line(each)}
     return [each for each in now if each.tag == "primitive" and changed & {each.get("id"), each.get("template")}]
 
 
-def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> list[Report]:
-    """Values that must be unique and no more are; those that were not before are no reason to refuse a change."""
+def _new_clashes(copy: WorkingCopy, changed: list[Element], known: MetadataLookup) -> list[Report]:
+    """Report changed primitives that share the value of a parameter that their agent declares unique.
+
+    A duplicate that already existed before the change is only a warning.
+    """
     names = [element.get("id", "") for element in changed]
     found = check_unique(copy.cib, known, names)
     old = [(each.id, each.text) for each in (check_unique(copy.base, known, names) if found else ())]
     return [as_warnings([each])[0] if (each.id, each.text) in old else each for each in found]
 
 
-def _asking(executor: AgentSource | None) -> Known:
-    """The meta-data of agents on this node, each looked for once."""
+def _metadata_lookup(executor: AgentSource | None) -> MetadataLookup:
+    """Return a cached lookup function for agent metadata, which falls back to the executor."""
 
     @cache
     def known(standard: str, provider: str, kind: str) -> AgentMetadata | None:
         found = read_metadata(standard, provider, kind)
-        return _ask(executor, standard, provider, kind) if found is None and executor is not None else found
+        return _query_executor(executor, standard, provider, kind) if found is None and executor is not None else found
 
     return known
 
 
 def check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None) -> list[Report]:
-    """As `check_agents`, about one primitive."""
-    return _check_agent(copy, element, _asking(executor), UnitsCheck(copy.cib))
+    """Check the agent and parameters of a single primitive."""
+    return _check_agent(copy, element, _metadata_lookup(executor), UnitsCheck(copy.cib))
 
 
 def _check_agent(
-    copy: WorkingCopy, element: Element, known: Known, units: UnitsCheck, *, timeouts: bool = False
+    copy: WorkingCopy, element: Element, known: MetadataLookup, units: UnitsCheck, *, timeouts: bool = False
 ) -> list[Report]:
     template = copy.find(element.get("template", ""))
     source = element if template is None else template
@@ -107,23 +114,23 @@ def _check_agent(
     in_bundle = next(element.iterancestors("bundle"), None) is not None
     if metadata is None:
         missing = [_missing(element, standard, provider, kind)]
-        # Its image may have it, or a remote machine, whose software members need not have.
+        # The agent may exist only in the bundle's image or on a remote node.
         is_elsewhere = in_bundle or (standard in standards() and standard != "stonith" and remote_nodes(copy.document))
         return as_warnings(missing) if is_elsewhere else missing
-    reports = [] if in_bundle else units.about(element.get("id", ""), standard, kind)
+    reports = [] if in_bundle else units.warnings_for(element.get("id", ""), standard, kind)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
         reports += _short_timeouts(element, metadata) if timeouts else []
-    return [*reports, *_hasty_stop(copy, source, element, metadata)]
+    return [*reports, *_check_stop_timeout(copy, source, element, metadata)]
 
 
 def as_warnings(reports: list[Report]) -> list[Report]:
-    """The same reports, none of which keeps from anything."""
+    """Return copies of the reports downgraded to warnings, which do not block a commit."""
     return [Report(each.code, "warning", each.text, each.element, each.id) for each in reports]
 
 
 def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
-    """Return operations that get less time than the agent advises."""
+    """Return a warning for each operation whose timeout is shorter than the agent recommends."""
     advised: dict[str, str] = {}
     for action in metadata.actions:
         if timeout := dict(action.attributes).get("timeout"):
@@ -138,12 +145,12 @@ def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
         except ValueFormatError:
             continue
         if is_short:
-            text = f"the timeout of {name} is {given}, the agent advises {advised[name]} or more"
+            text = f"the {name} timeout is {given}, but the agent advises at least {advised[name]}"
             reports.append(Report(SHORT_TIMEOUT, "warning", text, "primitive", element.get("id", "")))
     return reports
 
 
-def _ask(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
+def _query_executor(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
     try:
         return parse_metadata(executor.metadata(":".join(part for part in (standard, provider, kind) if part)))
     except (ClientError, MalformedXml):
@@ -152,7 +159,7 @@ def _ask(executor: AgentSource, standard: str, provider: str, kind: str) -> Agen
 
 def _missing(element: Element, standard: str, provider: str, kind: str) -> Report:
     if standard not in standards():
-        why = f"the class '{standard}' is not supported; supported are {', '.join(standards())}"
+        why = f"the class '{standard}' is not supported; use one of {', '.join(standards())}"
     elif standard == "ocf" and not agent_types("ocf", provider):
         why = f"there is no provider '{provider}' on this node{did_you_mean(provider, providers_of('ocf'))}"
     else:
@@ -161,8 +168,8 @@ def _missing(element: Element, standard: str, provider: str, kind: str) -> Repor
     return Report("agent.missing", "error", why, "primitive", element.get("id", ""))
 
 
-def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
-    """A warning of a stop that gets less time than it may need because nobody has said anything."""
+def _check_stop_timeout(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
+    """Warn if a stop operation uses a default timeout that is shorter than the agent recommends."""
     if (source.get("provider"), source.get("type")) == ("pacemaker", "remote"):
         return []  # the controller closes the connection itself, and no agent runs
     advised = next((dict(each.attributes).get("timeout") for each in metadata.actions if each.name == "stop"), None)
@@ -173,8 +180,9 @@ def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: 
         return []
     identifier = element.get("id", "")
     text = (
-        f"a stop that takes more than {given} has failed, for which the node is fenced; the agent advises "
-        f"{advised}{'s' if advised.isdigit() else ''}: `crm configure default-timeouts {identifier}`"
+        f"the default stop timeout is {given}, but the agent advises "
+        f"{advised}{'s' if advised.isdigit() else ''}. If a stop times out, the node is fenced. Apply "
+        f"the advised timeouts: run 'crm configure default-timeouts {identifier}'"
     )
     return [Report("agent.timeout", "warning", text, "primitive", identifier)]
 
@@ -183,16 +191,16 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
     sets = [child for source in sources for child in children(source) if child.tag == "instance_attributes"]
     pairs = [pair for content in sets for pair in descendants(content) if pair.tag == "nvpair"]
     given = {pair.get("name", "") for pair in pairs}
-    # What a reference points to may hold any name.
+    # A referenced set or nvpair may define any parameter.
     by_reference = any(e.get("id-ref") for e in [*sets, *pairs])
     known = {parameter.name for parameter in metadata.parameters}
     identifier = element.get("id", "")
     reports = []
     for parameter in metadata.parameters:
-        # Fence agents mark both names of a parameter as required, the older one too.
+        # Fence agents mark both the current and the deprecated name as required.
         names = {parameter.name, *parameter.same_as}
         names |= {each.name for each in metadata.parameters if parameter.name in each.same_as}
-        from_cluster = standard == "stonith" and not names.isdisjoint(GIVEN_BY_THE_CLUSTER)
+        from_cluster = standard == "stonith" and not names.isdisjoint(CLUSTER_SUPPLIED_PARAMETERS)
         needed = parameter.required and not parameter.deprecated
         if needed and names.isdisjoint(given) and not by_reference and not from_cluster:
             text = f"the agent needs the parameter '{parameter.name}' ({parameter.short or parameter.kind})"
@@ -201,15 +209,18 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
         if name and not _is_general(name, standard):
             text = f"the agent does not know the parameter '{name}'{did_you_mean(name, sorted(known))}"
             reports.append(Report("agent.parameter.unknown", "warning", text, "primitive", identifier))
-    if standard == "stonith" and not by_reference and not given & _SAYS_WHOM and belongs_to_one_machine(metadata):
+    if standard == "stonith" and not by_reference and not given & _TARGET_PARAMETERS and is_bmc_agent(metadata):
         text = (
-            "nothing says which nodes it is for: where it is the board of one machine, it would reset that one for any "
-            "other, which then counts as down. Set pcmk_host_list"
+            "the device has no host list. If it controls the BMC of one machine, fencing any other node "
+            "would reset the wrong machine and be reported as successful, which can corrupt data. "
+            f"Specify the node that it fences: run 'crm resource param {identifier} set pcmk_host_list "
+            "NODE'"
         )
         reports.append(Report("fencing.anybody", "warning", text, "primitive", identifier))
     if standard == "stonith" and _unfences(metadata) and not _provides_unfencing(sources):
         text = (
-            "it takes disks or ports from a node, and nothing gives them back before resources start there: "
+            "the device fences a node by cutting off its disks or switch ports. The cluster does not "
+            "restore that access before it starts resources on the node again. Enable unfencing: run "
             f"'crm resource meta {identifier} set provides unfencing'"
         )
         reports.append(Report("fencing.provides", "warning", text, "primitive", identifier))
@@ -217,7 +228,7 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
 
 
 def _unfences(metadata: AgentMetadata) -> bool:
-    """Whether a fence agent wants its `on` to be run when a node joins."""
+    """Return whether a fence agent requires its `on` action (unfencing) when a node joins."""
     flags = [dict(action.attributes) for action in metadata.actions if action.name == "on"]
     return any(flag.get(name, "0") not in ("0", "false") for flag in flags for name in ("automatic", "required"))
 
@@ -229,8 +240,8 @@ def _provides_unfencing(sources: list[Element]) -> bool:
     return by_reference or any(e.get("name") == "provides" and e.get("value") == "unfencing" for e in pairs)
 
 
-def belongs_to_one_machine(metadata: AgentMetadata) -> bool:
-    """Whether a fence agent is for the management board of one machine: it needs no name of a node, and lists none."""
+def is_bmc_agent(metadata: AgentMetadata) -> bool:
+    """Return whether a fence agent controls a single BMC: it requires no plug and cannot list targets."""
     actions = {action.name: dict(action.attributes) for action in metadata.actions}
     places = [parameter for parameter in metadata.parameters if parameter.name in ("plug", "port")]
     on_target = actions.get("on", {}).get("on_target", "0") != "0"
@@ -248,30 +259,32 @@ def _is_general(name: str, standard: str) -> bool:
     return name in _UNDERSTOOD_EVERYWHERE or name.startswith("CRM_meta_")
 
 
-# Whether two resources have a value that only one may have, as an address: the agents' meta-data says which ones.
-#
-# Two such resources take each other's address away as soon as one of them stops, and none has failed.
+# Uniqueness checks. Agent metadata marks the parameters, such as an IP address, that two resources must not share.
+# Stopping one such resource would also remove the other's address.
 
 
 _MOUNT = ("Filesystem", "directory")
-"""Its agent does not call it unique: each node may mount a disk of its own there, by a resource of its own."""
-Known = Callable[[str, str, str], AgentMetadata | None]
-"""The meta-data of an agent by class, provider and type."""
+"""A shared mount point is only a warning, because separate resources may use it on different nodes."""
+MetadataLookup = Callable[[str, str, str], AgentMetadata | None]
+"""A function that returns an agent's metadata, given its class, provider and type."""
 
 
-def check_unique(cib: Element, known: Known, changed: Collection[str] | None = None) -> list[Report]:
-    """Report primitives that share such a value; with `changed` only where one of these is among them."""
+def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] | None = None) -> list[Report]:
+    """Report primitives that share the value of a parameter that their agent declares unique.
+
+    If `changed` is given, only the primitives that it names are checked.
+    """
     found = [_Agent(cib, element) for element in descendants(cib) if element.tag == "primitive"]
     kinds = {each.kind for each in found if changed is None or each.id in changed}
     holders: dict[tuple[str, str, str], list[str]] = {}
     for each in found:
         if each.standard != "ocf" or each.kind not in kinds:
-            continue  # nothing is known of scripts, and fencing devices share what they switch with
+            continue  # Scripts have no such metadata, and fence devices may share hardware.
         metadata = known(each.standard, each.provider, each.kind)
         for parameter in metadata.parameters if metadata is not None else ():
             is_meant = parameter.unique or (each.kind, parameter.name) == _MOUNT
             if is_meant and (value := each.values.get(parameter.name)):
-                # An agent of another provider does the same thing to the same address.
+                # Ignore the provider: agents of the same type manage the same object.
                 holders.setdefault((each.kind, parameter.name, value), []).append(each.id)
     return [
         _report((kind, name), value, names)
@@ -294,7 +307,13 @@ class _Agent:
 
 
 def _report(parameter: tuple[str, str], value: str, names: list[str]) -> Report:
-    text = f"{parameter[1]}={value} is that of {', '.join(names[:-1])} as well"
+    text = f"{parameter[1]}={value} is also used by {', '.join(names[:-1])}"
     if parameter == _MOUNT:
-        return Report("agent.unique", "warning", f"{text}: no node may run both", "primitive", names[-1])
-    return Report("agent.unique", "error", f"{text}: '{parameter[1]}' must be unique", "primitive", names[-1])
+        return Report(
+            "agent.unique",
+            "warning",
+            f"{text}. Make sure that these resources never run on the same node",
+            "primitive",
+            names[-1],
+        )
+    return Report("agent.unique", "error", f"{text}, but '{parameter[1]}' must be unique", "primitive", names[-1])

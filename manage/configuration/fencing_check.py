@@ -1,4 +1,4 @@
-"""Whether each node can be fenced, as far as the configuration tells: found out before a node is lost, not after."""
+"""Check that the configuration allows every node to be fenced, so that gaps are found before a node fails."""
 
 from __future__ import annotations
 
@@ -6,26 +6,29 @@ from collections.abc import Iterable
 
 from cib.configuration import cluster_options, fenceable_nodes, fencing_topology, nodes, remote_nodes, voters
 from cib.document import Document
-from cib.values.reports import Report
-from crmd.recorded.fencing_link import devices_of
-from manage.ground.errors import did_you_mean
+from cib.values.validation_reports import Report
+from crmd.recorded.fencer_adapter import devices_of
+from manage.common.crm_syntax_errors import did_you_mean
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.events import DevicesChanged
-from stonith.hosts import configured_check, may_fence, parse_host_list, static_names
+from stonith.fencing_plan import device_sets
+from stonith.host_mapping import configured_check, may_fence, parse_host_list, static_names
 from stonith.parameter_warnings import parameter_warnings
-from stonith.plan import device_sets
 from stonith.topology import UnreadableLevel, levels_for, pattern_problem
 
-_NO_FENCING = "it confirms what it was asked for and switches nothing: a node that runs would be taken for dead"
-_SWITCHES_NOTHING = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
+_NO_FENCING = (
+    "this agent reports success without fencing anything, so a running node would be considered down, which "
+    "can corrupt data"
+)
+_NO_OP_AGENTS = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
 """Agents that are for tests, or that only add a condition to a level with a real device."""
-_ASKS_THE_NODE = ("ssh", "external/ssh", "suicide")
-_UNRECOVERED = ": when it is lost, nothing that ran there is recovered"
+_SELF_RESET_AGENTS = ("ssh", "external/ssh", "suicide")
+_UNRECOVERED = ". If the node fails, its resources will not be recovered"
 TWO_NODES = 2
 
 
 def check_fencing(document: Document) -> Iterable[Report]:
-    """Return warnings about devices, then about levels, then about nodes."""
+    """Yield warnings about the configured fence devices, fencing levels and nodes that cannot be fenced."""
     options = cluster_options(document)
     fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
     for device in fencing.devices:
@@ -38,12 +41,13 @@ def check_fencing(document: Document) -> Iterable[Report]:
     own = _by_watchdog(fencing, members)
     if fencing.watchdog_ms and members and not own:
         text = (
-            "it has no effect with fewer than three nodes: both halves would keep quorum, and nobody could know which "
-            "one has reset itself"
+            "watchdog fencing has no effect with fewer than three nodes, because both sides of a "
+            "network partition would keep quorum and neither could assume that the other has reset "
+            "itself"
         )
         yield Report("fencing.watchdog", "warning", text, "nvpair", "fencing-watchdog-timeout")
     if not fencing.devices:
-        text = "a watchdog counts for members only, and there is no fencing device" + _UNRECOVERED
+        text = "watchdog fencing does not cover remote nodes, and no fence device is configured" + _UNRECOVERED
         remote = (name for name in names if name not in members and own)
         yield from (Report("fencing.node", "warning", text, "node", name) for name in remote)
     if not fencing.devices or not names:
@@ -53,23 +57,26 @@ def check_fencing(document: Document) -> Iterable[Report]:
     yield from _check_levels(document, names)
     yield from _check_use(fencing.devices, fencing.levels, names)
     for name in names:
-        if name not in own and (why := _why_not(name, fencing.devices, fencing.levels)):
+        if name not in own and (why := _unfenceable_reason(name, fencing.devices, fencing.levels)):
             yield Report("fencing.node", "warning", why + _UNRECOVERED, "node", name)
 
 
 def unreached_nodes(fencing: DevicesChanged, members: list[str], names: Iterable[str]) -> list[str]:
-    """Those of some nodes that neither a device nor their own watchdog would reset."""
+    """Return the nodes in `names` that neither a device nor their own watchdog can fence."""
     own = _by_watchdog(fencing, members)
-    return [name for name in names if name not in own and _why_not(name, fencing.devices, fencing.levels)]
+    return [name for name in names if name not in own and _unfenceable_reason(name, fencing.devices, fencing.levels)]
 
 
 def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
-    """The devices that reach a node, as far as that can be known without asking them."""
+    """Return the devices that may be able to fence a node, judging by the configuration alone."""
     return [device for device in fencing.devices if may_fence(device, name)]
 
 
-def fencing_ways(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
-    """Return the sets of devices that the fencer would try for a node, assuming that each queried device knows it."""
+def fencing_device_sets(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
+    """Return the combinations of fence devices that the fencer would try in order to fence a node.
+
+    A device that lists its targets at run time is assumed to list this node.
+    """
     try:
         ways = device_sets(devices_for(fencing, name), levels_for(name, fencing.levels))
     except UnreadableLevel:
@@ -84,7 +91,7 @@ def watchdog_nodes(document: Document) -> list[str]:
 
 
 def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
-    """The nodes that may count as reset by their own watchdog, as far as the configuration says."""
+    """Return the nodes to which watchdog fencing applies. It requires at least three members."""
     if not fencing.watchdog_ms or len(names) <= TWO_NODES:
         return []
     hosts = fencing.watchdog_hosts
@@ -92,12 +99,12 @@ def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
 
 
 def _check_names(device: Device, names: list[str]) -> Iterable[Report]:
-    """The nodes that a device names have to be there: a slip of the pen leaves the real one without a device."""
+    """Warn about unknown nodes in a device's host list. A misspelt name leaves the real node without a device."""
     if configured_check(device) != "static-list":
         return
     for named in static_names(device):
         if not any(is_same_node(named, name) for name in names):
-            text = f"it is to fence '{named}', but no node has this name{did_you_mean(named, names)}"
+            text = f"the device is configured to fence '{named}', but no node has this name{did_you_mean(named, names)}"
             yield Report("fencing.host", "warning", text, "primitive", device.id)
 
 
@@ -109,37 +116,52 @@ def _check_levels(document: Document, names: list[str]) -> Iterable[Report]:
         elif level.target_pattern and not pattern_problem(level.target_pattern):
             means = TopologyLevel(level.target_pattern, level.index, level.devices, "pattern")
             if not any(levels_for(name, (means,)) for name in names):
-                text = f"no node has a name that matches '{level.target_pattern}' (a POSIX extended expression)"
+                text = f"no node name matches the POSIX extended regular expression '{level.target_pattern}'"
         if text:
-            yield Report("fencing.level", "warning", f"{text}, so it is never used", "fencing-level", level.id)
+            yield Report("fencing.level", "warning", f"this level is never used: {text}", "fencing-level", level.id)
 
 
 def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], names: list[str]) -> Iterable[Report]:
-    """A device that answers for nobody is taken for protection that is not there."""
+    """Warn about devices that are unused or ineffective, and so give a false sense of protection."""
     try:
         levels_of = {name: levels_for(name, levels) for name in names}
     except UnreadableLevel:
-        return  # told as an error of that level
+        return  # Reported elsewhere, as an error in that level.
     for device in devices:
         reached = [name for name in names if may_fence(device, name)]
         text = ""
         if not reached:
-            text = "it fences none of the nodes"
+            text = (
+                "the device cannot fence any node. Correct its pcmk_host_list or pcmk_host_map: run 'crm "
+                f"configure edit {device.id}'"
+            )
         elif not any(_is_used(device, levels_of[name]) for name in reached):
-            text = f"it is never used: the levels of {', '.join(reached)} do not name it"
-        elif device.agent in _SWITCHES_NOTHING and any(_is_enough(device, levels_of[name]) for name in reached):
-            text = f"{_SWITCHES_NOTHING[device.agent]}. Put it into a level with a device that switches something"
+            text = (
+                f"the device is never used, because the fencing levels of {', '.join(reached)} do not "
+                "include it. Add it to a level: run 'crm configure edit fencing_topology'"
+            )
+        elif device.agent in _NO_OP_AGENTS and any(_is_enough(device, levels_of[name]) for name in reached):
+            text = (
+                f"{_NO_OP_AGENTS[device.agent]}. Use it only in a fencing level together with a real "
+                "device; see 'crm help configure fencing_topology'"
+            )
         elif device.only_listens and (
             late := [name for name in reached if _is_late(device, name, devices, levels_of[name])]
         ):
             text = (
-                f"{', '.join(late)} would be reset while the dump is written: it has to be a level by itself, "
-                "and the first one"
+                f"{', '.join(late)} would be reset while writing a crash dump. Make this device the only "
+                "one in the first fencing level; see 'crm help configure fencing_topology'"
             )
         elif _has_capitals(device):
-            text = "plugins of the classic stack are told names in small letters: write the nodes in its hostlist so"
-        elif device.agent in _ASKS_THE_NODE:
-            text = "it has the node reset itself: one that hangs, or can't be reached, is not fenced"
+            text = (
+                "classic STONITH plugins receive node names in lower case. Write the names in hostlist in "
+                f"lower case: run 'crm configure edit {device.id}'"
+            )
+        elif device.agent in _SELF_RESET_AGENTS:
+            text = (
+                "this agent relies on the node to reset itself, so it cannot fence a hung or unreachable "
+                "node. Set up a real fence device: run 'crm cluster fence-setup'"
+            )
         if text:
             yield Report("fencing.device", "warning", text, "primitive", device.id)
 
@@ -149,7 +171,10 @@ def _is_used(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 
 def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: list[TopologyLevel] | None) -> bool:
-    """Whether a device that switches something acts on a node before this one has listened, or together with it."""
+    """Return whether a kdump fence device is ineffective for a node, because another device would fence the node first.
+
+    This includes another device in the same fencing level.
+    """
     if levels is None:
         return not single_devices(name, devices)[0].only_listens
     listening = {each.id for each in devices if each.only_listens}
@@ -157,12 +182,14 @@ def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: lis
 
 
 def single_devices(name: str, devices: Iterable[Device]) -> list[Device]:
-    """Those that may fence a node, in the order in which they are tried where it has no levels."""
+    """Return the devices that may fence a node, in the order in which they are tried when no fencing topology
+    applies.
+    """
     return [device for (device,) in device_sets([each for each in devices if may_fence(each, name)], None)]
 
 
 def _has_capitals(device: Device) -> bool:
-    """Whether a plugin would not find a node in its own list, where what is behind a colon is another's name."""
+    """Return whether a legacy STONITH plugin's hostlist has upper-case node names. Text after a colon is ignored."""
     nodes = [each.partition(":")[0] for each in parse_host_list(device.parameters.get("hostlist", ""))]
     return not device.agent.startswith("fence_") and any(node != node.lower() for node in nodes)
 
@@ -171,18 +198,21 @@ def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
     return levels is None or any(level.devices == (device.id,) for level in levels)
 
 
-def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
-    """Why nothing can fence a node; empty where something may."""
+def _unfenceable_reason(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
+    """Return the reason why no device can fence a node.
+
+    Return an empty string if some device may be able to fence it.
+    """
     usable = [device for device in devices if may_fence(device, name)]
     try:
         mine = levels_for(name, levels)
     except UnreadableLevel:
-        return ""  # told as an error of that level
+        return ""  # Reported elsewhere, as an error in that level.
     if not usable:
-        return "no fencing device names it in pcmk_host_list or pcmk_host_map"
+        return "no fence device lists this node in pcmk_host_list or pcmk_host_map"
     ways = device_sets(usable, mine)
     if not ways:
-        return "each of its fencing levels has a device that is not there, is stopped or does not name it"
+        return "each fencing level of this node includes a device that is missing, is stopped or cannot fence the node"
     if all(any(device.only_listens for device in way) for way in ways):
-        return "it can be fenced only while it writes a crash dump, since no level does without fence_kdump"
+        return "this node can be fenced only while it writes a crash dump, because every level requires fence_kdump"
     return ""

@@ -1,4 +1,4 @@
-"""Changing many objects of a working copy at once: loading a text, and taking back one that was edited."""
+"""Apply many objects to a working copy at once, for the `load`, `edit` and `filter` commands."""
 
 from __future__ import annotations
 
@@ -7,28 +7,31 @@ from contextlib import contextmanager
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
-from manage.configuration.former_options import bring_up_to_date
-from manage.configuration.members import free_members
-from manage.configuration.object_order import arrange, as_shown, key_of, keys_of
+from manage.common.crm_syntax_errors import LanguageError
+from manage.configuration.comments import add_comments, copy_inner_comments, set_comments
+from manage.configuration.delete_objects import remove_object
+from manage.configuration.group_members import free_members
+from manage.configuration.legacy_options import upgrade_legacy_options
+from manage.configuration.object_sort_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.raw_xml import put_raw
-from manage.configuration.remarks import add_remarks, hand_over, set_remarks
-from manage.configuration.removing import remove_object
 from manage.configuration.sections import CONTAINERS, object_id
 from manage.configuration.working_copy import Loading, WorkingCopy, name_of
-from manage.ground.errors import LanguageError
-from manage.language.objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
+from manage.language.parsed_objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
 
 
 def load_objects(
     copy: WorkingCopy, things: list[ConfigurationObject], method: str, remarks: Sequence[tuple[str, ...]] = ()
 ) -> None:
-    """`load`: replace (all but nodes), update (by name) or push (update, then remove what is lacking).
+    """Load parsed configuration objects into a working copy atomically. Raises LanguageError.
 
-    `remarks`: what stands above each of the things. Objects get the order of the text; those that were there keep
-    theirs, also where all are replaced by a text in the order of `show`, which says nothing about it.
-    Raises LanguageError and changes nothing.
+    With the method `replace`, everything except the nodes is replaced. With `update`, objects are added or updated by
+    name. `push` works like `update`, and also removes the objects that are not in the input. `remarks` holds each
+    object's comments.
+
+    New objects are added in input order. Existing objects are reordered only by `replace`, and not if the input is
+    sorted like the output of `show`, because that order was not chosen by the user.
     """
-    with copy.whole(), copy.following(may_add=method == "update"):
+    with copy.atomic(), copy.updating_references(may_add=method == "update"):
         order = keys_of(copy.root)
         former = {}
         if method == "replace":
@@ -42,7 +45,20 @@ def load_objects(
         if method == "replace" and as_shown(elements) != elements:
             order = []
         arrange(copy.document, [*order, *map(key_of, elements)])
-        copy.notices += bring_up_to_date(copy.document)
+        copy.notices += upgrade_legacy_options(copy.document)
+
+
+def define_objects(
+    copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]], former: dict[str, Element]
+) -> None:
+    """Add parsed configuration objects to an empty working copy. Raises LanguageError.
+
+    `former` holds the previous versions of the objects, so that nested elements keep their IDs. Masked secrets are not
+    replaced by their real values.
+    """
+    with copy.updating_references(may_add=False), _loading(copy, former, unmasks=False):
+        arrange(copy.document, map(key_of, _put_each(copy, things, remarks)))
+    copy.notices += upgrade_legacy_options(copy.document)
 
 
 def replace_objects(
@@ -51,12 +67,12 @@ def replace_objects(
     things: list[ConfigurationObject],
     remarks: Sequence[tuple[str, ...]] = (),
 ) -> None:
-    """What `edit` and `filter` do: objects that were chosen become what the text says; those it lacks go.
+    """Atomically replace the objects in `chosen` with their edited versions in `things`. Raises LanguageError.
 
-    Members of groups and clones are free while the change is made, so that they can change places.
-    Raises LanguageError and changes nothing.
+    An object that has no edited version is deleted. Members of groups and clones are detached first, so that the edit
+    can move them between parents.
     """
-    with copy.whole(), copy.following():
+    with copy.atomic(), copy.updating_references():
         order = keys_of(copy.root)
         former = {object_id(element): clone(element) for element in chosen}
         wanted = {name_of(thing) for thing in things}
@@ -65,19 +81,20 @@ def replace_objects(
             if element.tag in CONTAINERS:
                 free_members(copy.document, element)
         for element in chosen:
-            if element not in staying and parent_of(element) is not None:  # it may have gone with another one
-                remove_object(copy, element, force=True)  # what runs is asked about when this is committed
+            if element not in staying and parent_of(element) is not None:  # It may already be removed.
+                remove_object(copy, element, force=True)  # The commit asks about running resources.
         with _loading(copy, former, exactly=True):
             _put_each(copy, things, remarks)
         arrange(copy.document, order)
 
 
-def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
-    """Let the objects of another `configuration` take the place of those with their ids, or be added.
+def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
+    """Atomically copy the objects of the `configuration` element `source` into a working copy. Raises LanguageError.
 
-    `shown`: what goes where the other one lacks it. Raises LanguageError and changes nothing.
+    Existing objects with the same ID are replaced. `shown` lists the objects that the user was given to edit. Any of
+    them that is missing from `source` is deleted.
     """
-    with copy.whole(), copy.following():
+    with copy.atomic(), copy.updating_references():
         there = {_key(element) for element in descendants(source)}
         objects = frozenset(copy.objects())
         for element in [part for whole in shown for part in (whole, *descendants(whole)) if part in objects]:
@@ -91,8 +108,10 @@ def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
 
 
 @contextmanager
-def _loading(copy: WorkingCopy, former: dict[str, Element], exactly: bool = False) -> Iterator[None]:
-    copy.loading = Loading(former, exactly)
+def _loading(
+    copy: WorkingCopy, former: dict[str, Element], exactly: bool = False, unmasks: bool = True
+) -> Iterator[None]:
+    copy.loading = Loading(former, exactly, unmasks)
     try:
         yield
     finally:
@@ -102,14 +121,17 @@ def _loading(copy: WorkingCopy, former: dict[str, Element], exactly: bool = Fals
 def _remove_others(copy: WorkingCopy, things: list[ConfigurationObject]) -> None:
     kept = {name_of(thing) for thing in things}
     for element in [e for e in copy.objects() if e.tag != "node" and object_id(e) not in kept]:
-        if parent_of(element) is not None:  # it may have gone with another one
+        if parent_of(element) is not None:  # It may already be removed.
             remove_object(copy, element, force=True)
 
 
 def _put_each(
     copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]]
 ) -> list[Element]:
-    """Take in objects, members before what contains them; returns their elements in the order of the text."""
+    """Add parsed objects to a working copy, and return their XML elements in input order.
+
+    Members are added before the group or clone that contains them.
+    """
     assert copy.loading is not None
     loading = copy.loading
     owners: list[ConfigurationObject] = []
@@ -117,39 +139,39 @@ def _put_each(
     names: set[str] = set()
     for place, thing in sorted(enumerate(things), key=lambda item: _dependency_rank(item[1])):
         try:
-            _refuse_second(thing, names)
+            _reject_duplicate(thing, names)
             elements[place] = copy.put(thing, update=True)
         except LanguageError as error:
             error.about = thing
             raise
-        _put_remarks(copy.document, elements[place], thing, remarks[place] if remarks else (), loading)
+        _put_comments(copy.document, elements[place], thing, remarks[place] if remarks else (), loading)
         owners += [thing] * (len(loading.open_references) - len(owners))
-    _close_references(copy, loading, owners)
+    _resolve_references(copy, loading, owners)
     return [elements[place] for place in sorted(elements)]
 
 
-def _put_remarks(
+def _put_comments(
     document: Tree, element: Element, thing: ConfigurationObject, remarks: tuple[str, ...], loading: Loading
 ) -> None:
     if isinstance(thing, (Monitor, RawXml)) or (isinstance(thing, (Properties, Node)) and not loading.exactly):
-        add_remarks(document, element, remarks)
+        add_comments(document, element, remarks)
         return
     if loading.exactly and isinstance(thing, (Container, Bundle)) and name_of(thing) in loading.former:
-        hand_over(document, loading.former[name_of(thing)], element)
+        copy_inner_comments(document, loading.former[name_of(thing)], element)
     if remarks or loading.exactly:
-        set_remarks(document, element, remarks)
+        set_comments(document, element, remarks)
 
 
-def _close_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
-    """What a text refers to must be there when all of it was taken in. Raises LanguageError.
+def _resolve_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
+    """Resolve forward references once the whole text is loaded. Raises LanguageError.
 
-    `owners`: whose references they are.
+    `owners` holds the object that contains each reference.
     """
     ids = ids_in(copy.root) if loading.open_references else set()
     meant: dict[str, str] = {}
     for asked, owner in zip(loading.open_references, owners, strict=True):
         if asked.reference in ids or asked.reference in meant:
-            continue  # even if it is no such element: the text says what the CIB had
+            continue  # Accept any element type, because the text may reproduce an existing CIB.
         try:
             meant[asked.reference] = asked.resolve(copy.root)
         except LanguageError as error:
@@ -160,12 +182,12 @@ def _close_references(copy: WorkingCopy, loading: Loading, owners: list[Configur
             copy.document.set_attribute(element, "id-ref", meant[element.get("id-ref", "")])
 
 
-def _refuse_second(thing: ConfigurationObject, names: set[str]) -> None:
-    """Of two objects of one name in a text the first would get lost."""
+def _reject_duplicate(thing: ConfigurationObject, names: set[str]) -> None:
+    """Reject a second object with the same ID, which would silently overwrite the first."""
     if isinstance(thing, (Properties, Node, Monitor, RawXml)):
         return
     if thing.id in names:
-        raise LanguageError("", f"'{thing.id}' stands twice in this text")
+        raise LanguageError("", f"'{thing.id}' is defined twice in the input")
     names.add(thing.id)
 
 

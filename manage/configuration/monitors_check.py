@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.document import Document
-from cib.tree.name_values import values_of
+from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
-from cib.values.reports import Report
 from cib.values.scalars import interval_ms_or, is_false
+from cib.values.validation_reports import Report
 
 
 def unmonitored(document: Document) -> list[str]:
@@ -17,15 +17,24 @@ def unmonitored(document: Document) -> list[str]:
 
 
 def check_monitors(document: Document) -> Iterator[Report]:
-    """Yield a warning for each primitive that defines no monitor. A disabled monitor is a deliberate choice."""
+    """Yield a warning for each primitive that defines no monitor.
+
+    A disabled monitor causes no warning, because disabling it was deliberate.
+    """
     for name, monitors in _monitors(document):
         if not monitors:
-            text = f"it has no monitor, so a failure goes unnoticed. Add one with 'crm configure monitor {name} 30s'"
+            text = (
+                "the resource has no monitor, so a failure goes unnoticed. Add one with 'crm configure "
+                f"monitor {name} 30s'"
+            )
             yield Report("resource.unmonitored", "warning", text, "primitive", name)
 
 
 def _monitors(document: Document) -> Iterator[tuple[str, list[Element]]]:
-    """Yield each primitive's id and recurring monitors. Its own replace those of its template for the same role."""
+    """Yield each primitive's ID and recurring monitors.
+
+    Monitors of the primitive's template are included, unless the primitive defines its own monitor for the same role.
+    """
     section = document.section("resources")
     if section is None:
         return

@@ -11,15 +11,20 @@ from contextlib import suppress
 import msgspec
 
 from crmd.client import Client, ClientError, names_server
-from manage.actions.other_nodes import AT_ONCE, NoWay, through_cluster
-from ocf.configured_addresses import canonical, link_addresses
-from ocf.machine_addresses import permanent_addresses
+from ipc import entry_points
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
+from ocf.lib.configured_addresses import canonical, link_addresses
+from ocf.lib.machine_addresses import permanent_addresses
 
 _QUERY_S = 5.0
 
 
 def known_locally() -> dict[str, str]:
-    """Describe this node's permanent addresses, and the link addresses in its ha.cf and corosync.conf."""
+    """Return the node addresses that are known without querying the cluster, each with a description to use in
+    messages.
+
+    These are this node's permanent IP addresses, and the cluster link addresses in its ha.cf and corosync.conf.
+    """
     if names_server():
         return {}  # this machine is only a client
     found = dict.fromkeys(link_addresses(), "a node's address on a cluster link")
@@ -29,14 +34,17 @@ def known_locally() -> dict[str, str]:
 
 
 def known_to_cluster(client: Client) -> dict[str, str]:
-    """Describe the link addresses of all nodes, and the permanent addresses of each member that can be queried."""
+    """Map each IP address that belongs to a cluster node to a description for messages.
+
+    These are the cluster link addresses of all nodes, and the permanent addresses of each member that can be queried.
+    """
     found = known_locally()
     try:
         status = client.messaging()
     except ClientError:
         return found
     others = [name for name in status.view.names if name != status.node] if status.view else []
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         for addresses in pool.map(_query, others):
             found |= addresses
     for link in status.links:
@@ -47,12 +55,15 @@ def known_to_cluster(client: Client) -> dict[str, str]:
 
 
 def _query(node: str) -> dict[str, str]:
-    """Return nothing for a member that runs an older version or accepts no commands from this user."""
+    """Ask a cluster member for its permanent IP addresses.
+
+    The result is empty if the member runs an older version or rejects this user's commands.
+    """
     output = io.BytesIO()
     try:
-        through_cluster(node, [sys.executable, "-I", "-m", "ocf.machine_addresses"], _QUERY_S, b"", output)
+        through_cluster(node, [sys.executable, "-I", "-m", entry_points.NODE_ADDRESSES], _QUERY_S, b"", output)
         return _describe(node, msgspec.json.decode(output.getvalue(), type=dict[str, str]))
-    except (NoWay, msgspec.DecodeError):
+    except (ClusterTransportUnavailable, msgspec.DecodeError):
         return {}
 
 

@@ -1,17 +1,17 @@
-"""Lines `xml <…>`: an element as it is, where the language has no words for it, or for a whole document."""
+"""Add raw XML elements to a working copy, for `xml <…>` lines and XML files."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from cib.catalogue.objects import DEFAULTS, OBJECTS
+from cib.catalogue.object_kinds import DEFAULTS, OBJECTS
 from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
-from manage.configuration.sections import RESOURCES, a_kind, section_for
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.language.objects import RawXml
-from manage.language.read import NotExpressible
-from manage.language.translation import read
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.configuration.sections import RESOURCES, kind_with_article, section_for
+from manage.language.parsed_objects import RawXml
+from manage.language.xml_conversion import read
+from manage.language.xml_reading import NotExpressible
 
 if TYPE_CHECKING:
     from manage.configuration.working_copy import WorkingCopy
@@ -20,15 +20,17 @@ _KINDS = (*OBJECTS, *DEFAULTS)
 
 
 def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
-    """Add an element; with `update` it may take the place of one with its id. Raises LanguageError."""
+    """Add a raw XML element. With `update`, replace any object with the same ID. Raises LanguageError."""
     element = parse_xml(thing.text)
     strip_text(element)
     tag = tag_of(element)
-    if tag == "acl_user" and not copy.has_former_access:
+    if tag == "acl_user" and not copy.uses_legacy_acls:
         with suppress(NotExpressible):
             return copy.put(read(element), update)
     if tag not in _KINDS:
-        raise LanguageError("xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}")
+        raise LanguageError(
+            "xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}", word=tag
+        )
     if tag in ("rsc_defaults", "op_defaults", "fencing-topology"):
         return _put_section(copy, element)
     identifier = element.get("id", "")
@@ -36,10 +38,14 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
         raise LanguageError("xml", f"<{tag}> has no id")
     previous = next((e for e in copy.find_all(identifier) if (e.tag == "node") == (tag == "node")), None)
     if previous is not None and not update:
-        raise LanguageError("xml", f"the id '{identifier}' is in use by {a_kind(previous)}")
+        raise LanguageError("xml", f"the id '{identifier}' is in use by {kind_with_article(previous)}", word=identifier)
     inner = [e.get("id", "") for e in descendants(element) if e.tag in RESOURCES and e is not element]
     if identifier in inner:
-        raise LanguageError("xml", f"the id '{identifier}' is that of the element and of one in it")
+        raise LanguageError(
+            "xml",
+            f"the id '{identifier}' is used by both the outer XML element and a resource inside it",
+            word=identifier,
+        )
     for name in inner:
         known = next((e for e in copy.find_all(name) if e.tag in RESOURCES), None)
         if known is not None and not (previous is not None and previous in known.iterancestors()):

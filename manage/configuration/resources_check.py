@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from cib.values.reports import Report
-from ipc.on_demand import on_demand
-from manage.backend import Backend
-from manage.configuration.addresses_check import check_addresses
+from cib.values.validation_reports import Report
+from ipc.lazy_import import on_demand
+from manage.cib_backend import Backend
 from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
-from manage.configuration.images_check import check_images
+from manage.configuration.bundle_image_check import check_images
 from manage.configuration.monitors_check import check_monitors
 from manage.configuration.sections import configuration_in, primitives
+from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
@@ -22,7 +22,11 @@ else:
 
 
 def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool) -> list[Report]:
-    """Check all resources if `whole` is set, and otherwise the changed ones. No backend means a file."""
+    """Check the resource definitions and return the problems found.
+
+    Only changed resources are checked unless `whole` is set. If `backend` is None, the configuration is treated as a
+    CIB file.
+    """
     if backend is None or not backend.live:
         return check_for_file(copy, whole=whole)
     client = backend.client()
@@ -38,9 +42,9 @@ def check_for_cluster(
 
 
 def check_for_file(copy: WorkingCopy, *, whole: bool = False) -> list[Report]:
-    """Check resources in a file, which may be meant for other machines.
+    """Check the resource definitions in a CIB file. The problems found never block a change to the file.
 
-    A missing agent is therefore only a warning, and no report prevents a change to the file.
+    A missing agent is only a warning, because the file may be meant for other machines.
     """
     reports = check_agents(copy, None, whole=whole)
     return [each if whole and each.code != "agent.missing" else as_warnings([each])[0] for each in reports]

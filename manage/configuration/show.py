@@ -1,4 +1,4 @@
-"""`configure show`: which objects, and their text."""
+"""Select and format objects for `crm configure show`."""
 
 from __future__ import annotations
 
@@ -14,24 +14,32 @@ from cib.tree.xml import (
     to_text,
     without_status,
 )
-from manage.configuration.object_order import as_shown
-from manage.configuration.references import refers_to
-from manage.configuration.remarks import remarks_above, remarks_of
-from manage.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.configuration.comments import comment_lines, comment_lines_above
+from manage.configuration.object_sort_order import as_shown
+from manage.configuration.resource_references import refers_to
+from manage.configuration.sections import (
+    REQUIRED_SECTIONS,
+    configuration_in,
+    kind_of,
+    object_id,
+    objects_of,
+    outermost,
+    section_for,
+)
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.language.objects import RawXml
-from manage.language.read import NotExpressible
+from manage.language.parsed_objects import RawXml
+from manage.language.quoting_and_highlighting import PLAIN, Style, Writer
 from manage.language.secret_values import PATTERNS, without_secrets
-from manage.language.translation import read, write
-from manage.language.write import PLAIN, Style, Writer
+from manage.language.xml_conversion import read, write
+from manage.language.xml_reading import NotExpressible
 
 
 def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
-    """The objects that the terms choose, in the order of `show`; all without terms.
+    """Return the objects that match the terms, in display order. Without terms, return all objects.
 
-    Terms: an id, changed, type:T, tag:T, related:R; `and` narrows, `or` widens (the default).
-    Raises LanguageError for an id that does not exist.
+    A term is an ID, `changed`, `type:T`, `tag:T` or `related:R`. Terms are combined with `or` (the default) or `and`.
+    Raises LanguageError for an unknown ID.
     """
     wanted = [term for term in terms if not term.startswith("obscure:")]
     if not wanted:
@@ -49,7 +57,7 @@ def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
 
 
 def in_document_order(copy: WorkingCopy, chosen: list[Element]) -> list[Element]:
-    """The chosen objects as they stand in the document."""
+    """Return the chosen objects in document order."""
     wanted = frozenset(chosen)
     return [element for element in copy.objects() if element in wanted]
 
@@ -75,35 +83,35 @@ def _term(copy: WorkingCopy, term: str) -> list[Element]:
 
 
 def changed_objects(copy: WorkingCopy) -> list[Element]:
-    """Objects that are new or differ from what was read."""
+    """Return the objects that were added or modified in the working copy."""
     before = {(tag_of(e), e.get("id", "")): to_line(e) for e in objects_of(configuration_in(copy.base))}
     return [e for e in copy.objects() if before.get((tag_of(e), e.get("id", ""))) != to_line(e)]
 
 
 def referenced_ids(root: Element) -> frozenset[str]:
-    """All ids that an id-ref leads to."""
+    """Return all IDs that are the target of an id-ref."""
     return frozenset(e.get("id-ref", "") for e in descendants(root) if "id-ref" in e.attrib)
 
 
 def text_of(
     copy: WorkingCopy, elements: list[Element], style: Style = PLAIN, obscure: tuple[str, ...] = PATTERNS
 ) -> str:
-    """The lines of these objects, each ending in a newline."""
+    """Return the objects in crm syntax, each followed by a newline."""
     writer = Writer(style, referenced_ids(copy.root), obscure, tuple(copy.node_names()))
     out: list[str] = []
     for element in elements:
         try:
             thing = read(element)
-            out += remarks_of(element)
+            out += comment_lines(element)
         except NotExpressible:
-            out += remarks_above(element)
+            out += comment_lines_above(element)
             thing = RawXml(to_text(_in_its_section(without_secrets(element, obscure), element)))
         out.append(write(thing, writer))
     return "".join(f"{line}\n" for line in out)
 
 
 def _in_its_section(copy: Element, element: Element) -> Element:
-    """Sets of defaults say by their section what they are for."""
+    """Wrap the copy of a set of defaults in an `rsc_defaults` or `op_defaults` element, to show which kind it is."""
     section = parent_of(element)
     if element.tag != "meta_attributes" or section is None:
         return copy
@@ -113,9 +121,9 @@ def _in_its_section(copy: Element, element: Element) -> Element:
 
 
 def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] = ()) -> str:
-    """A whole `cib` element with only these objects (a member of a container: with its container).
+    """Return the XML of a complete CIB that contains only the given objects and their parents.
 
-    `obscure`: patterns of names whose values are masked; what is to be loaded again needs none.
+    Values whose names match a pattern in `obscure` are masked. Pass no patterns if the XML will be loaded again.
     """
     cib = without_status(copy.cib)
     root = configuration_in(cib)
@@ -128,10 +136,9 @@ def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] 
         for element in children(section):
             if to_line(element) not in keep:
                 section.remove(element)
-    required = ("crm_config", "nodes", "resources", "constraints")
-    for name in required:
+    for name in REQUIRED_SECTIONS:
         section_for(Tree(cib), "", name)
     for section in children(root):
-        if not children(section) and section.tag not in required:
+        if not children(section) and section.tag not in REQUIRED_SECTIONS:
             root.remove(section)
     return to_text(without_secrets(cib, obscure) if obscure else cib, declaration=True)

@@ -1,4 +1,4 @@
-"""Checking a configuration: the schema first, then what the schema cannot say."""
+"""Verify a configuration: schema validation first, then semantic checks."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ from cib.checks import check
 from cib.document import Document
 from cib.errors import ParseError
 from cib.schema import validate
-from cib.tree.places import located
+from cib.tree.source_positions import located
 from cib.tree.xml import Element, find_by_id, tag_of
-from cib.values.reports import Report, Severity
 from cib.values.scalars import INFINITY, is_false, score_or
+from cib.values.validation_reports import Report, Severity
 from ipc.version import NAME
+from manage.configuration.attribute_precedence import check_overridden
 from manage.configuration.fencing_check import check_fencing
-from manage.configuration.migration_check import check_migration
-from manage.configuration.nesting import Nesting
-from manage.configuration.on_corosync import what_needs_corosync
-from manage.configuration.precedence import check_in_vain
-from manage.configuration.references import constraints_of, matches, references_of, stand_ins
-from manage.configuration.sections import a_kind
+from manage.configuration.live_migration_check import check_migration
+from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.resource_references import constraints_of, matches, references_of, tag_and_template_members
+from manage.configuration.resources_needing_corosync import corosync_dependent_service
+from manage.configuration.sections import kind_with_article
 
 
 def verify_cib(data: bytes, source: str = "") -> list[Report]:
-    """Everything that is wrong with a document, errors first; with file, line and column where it is a file's."""
+    """Return all problems in a serialised CIB, errors first. With a file name in `source`, add lines and columns."""
     try:
         document = Document.from_bytes(data, source or "the configuration")
     except ParseError as error:
@@ -33,49 +33,55 @@ def verify_cib(data: bytes, source: str = "") -> list[Report]:
 
 
 def verify(document: Document) -> list[Report]:
-    """Everything that is wrong with a document that was read, errors first."""
+    """Return all problems in a parsed CIB, errors first."""
     reports = list(validate(document))
     if not any(report.severity == "error" for report in reports):
-        reports += [*check(document), *check_void(document), *check_fencing(document), *check_in_vain(document)]
-        reports += check_engine(document)
+        reports += [
+            *check(document),
+            *check_ignored_constraints(document),
+            *check_fencing(document),
+            *check_overridden(document),
+        ]
+        reports += check_cluster_stack(document)
         reports += check_migration(document)
     return sorted(reports, key=lambda report: report.severity != "error")
 
 
-def check_engine(document: Document) -> Iterator[Report]:
-    """Each resource that lives on Corosync, in a cluster that says that it runs on the other engine."""
-    said = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
-    if any(pair.get("value") == NAME for pair in said):
+def check_cluster_stack(document: Document) -> Iterator[Report]:
+    """Warn about each resource that requires Corosync if the cluster uses the native stack."""
+    stacks = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
+    if any(pair.get("value") == NAME for pair in stacks):
         for each in document.root.iter("primitive", "template"):
-            if what := what_needs_corosync(each):
-                text = f"it is {what}, which lives on Corosync: 'crm cluster engine corosync' puts the cluster on it"
+            if what := corosync_dependent_service(each):
+                text = (
+                    f"{what} requires Corosync, but this cluster uses the native stack. Switch the cluster "
+                    "stack: run 'crm cluster engine corosync'"
+                )
                 yield Report("resource.engine", "warning", text, tag_of(each), each.get("id", ""), each.sourceline or 0)
 
 
-# Constraints that name what exists, and that the cluster ignores all the same.
-#
-# Source: what Pacemaker's `crm_verify` calls errors, and Pacemaker Explained, "Clone Constraints", "Resource
-# Patterns".
+# Constraints that refer to existing objects but are still ignored. Sources: the errors of Pacemaker's `crm_verify`, and
+# Pacemaker Explained, "Clone Constraints" and "Resource Patterns".
 
 
 VOID = "constraint.void"
 
 
-def check_void(document: Document) -> Iterator[Report]:
-    """Each constraint that has no effect, or none on a resource that it means, with the reason and the way out."""
+def check_ignored_constraints(document: Document) -> Iterator[Report]:
+    """Report each constraint that the cluster ignores wholly or in part, with the reason and the fix."""
     root = document.section("configuration")
     if root is None:
         return
-    nesting, stands_for = Nesting.of(root), stand_ins(root)
+    nesting, stands_for = Nesting.of(root), tag_and_template_members(root)
     for constraint in constraints_of(root):
         for name in dict.fromkeys(reference.name for reference in references_of(constraint)):
             if name in nesting:
                 if why := nesting.why_hidden(name):
-                    yield _report("error", f"it is ignored: {why}; name '{nesting.nameable(name)}'", constraint)
+                    yield _report("error", f"{why}. Refer to '{nesting.constraint_target(name)}' instead", constraint)
                 continue
             for member in stands_for.get(name, ()):
                 if why := _why_no_member(root, nesting, member):
-                    yield _report("error", f"it is ignored: '{name}' stands for '{member}', and {why}", constraint)
+                    yield _report("error", f"'{name}' expands to '{member}', and {why}", constraint)
         if constraint.tag == "rsc_colocation":
             yield from _check_colocation(constraint, nesting, stands_for)
         if constraint.get("rsc-pattern") is not None:
@@ -83,20 +89,26 @@ def check_void(document: Document) -> Iterator[Report]:
 
 
 def _why_no_member(root: Element, nesting: Nesting, member: str) -> str:
-    """Why a constraint can't be about what a tag or template stands for; empty where it can."""
+    """Return why a constraint cannot apply to a member of a tag or template, or an empty string if it can."""
     if member in nesting:
         why = nesting.why_hidden(member)
-        return f"{why}; name '{nesting.nameable(member)}'" if why else ""
+        return f"{why}. Refer to '{nesting.constraint_target(member)}' instead" if why else ""
     element = find_by_id(root, member)
-    return "nothing has that id" if element is None else f"that is {a_kind(element)}, not a resource"
+    return (
+        "no object has that id. Correct the reference"
+        if element is None
+        else (f"the referenced object is {kind_with_article(element)}, not a resource. Correct the reference")
+    )
 
 
 def _check_colocation(constraint: Element, nesting: Nesting, stands_for: dict[str, list[str]]) -> Iterator[Report]:
     dependent, primary = constraint.get("rsc", ""), constraint.get("with-rsc", "")
     if all(name in stands_for and name not in nesting for name in (dependent, primary)):
-        yield _report("error", "it is ignored: both sides are tags or templates; write it with sets", constraint)
+        yield _report(
+            "error", "both sides of the colocation are tags or templates. Use resource sets instead", constraint
+        )
     elif primary in nesting and score_or(constraint.get("score")) >= INFINITY and _is_scattered(nesting[primary]):
-        text = f"it is ignored: the members of '{primary}' need not be on one node (collocated=false); name one of them"
+        text = f"the members of '{primary}' can run on different nodes (collocated=false). Refer to one member instead"
         yield _report("warning", text, constraint)
 
 
@@ -106,13 +118,18 @@ def _is_scattered(resource: Element) -> bool:
 
 
 def _check_pattern(constraint: Element, nesting: Nesting) -> Iterator[Report]:
-    """One that matches nothing at all may be meant for resources to come."""
+    """Warn if a constraint's `rsc-pattern` matches only resources inside groups or clones.
+
+    A pattern that matches nothing gets no warning, because it may be meant for future resources.
+    """
     found = [name for name in nesting if matches(constraint, name)]
     if found and all(nesting.containers(name) for name in found):
         outermost = nesting.outermost(found[0])
-        text = f"it is ignored: its pattern matches '{found[0]}', but of that only the outermost id counts"
-        yield _report("warning", f"{text}, which is '{outermost}'", constraint)
+        text = f"the constraint's resource pattern matches '{found[0]}', but patterns apply only to top-level resources"
+        yield _report("warning", f"{text}. Make it match '{outermost}'", constraint)
 
 
 def _report(severity: Severity, text: str, constraint: Element) -> Report:
-    return Report(VOID, severity, text, tag_of(constraint), constraint.get("id", ""), constraint.sourceline or 0)
+    identifier = constraint.get("id", "")
+    text = f"this constraint is ignored: {text}: run 'crm configure edit {identifier}'"
+    return Report(VOID, severity, text, tag_of(constraint), identifier, constraint.sourceline or 0)

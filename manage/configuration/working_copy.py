@@ -1,4 +1,4 @@
-"""A configuration that is being edited: every change is made whole or not at all."""
+"""An editable copy of the configuration, with atomic changes, undo and redo."""
 
 from __future__ import annotations
 
@@ -14,36 +14,35 @@ from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
 from cib.tree.xml import Element, children, clone, parent_of, parse_xml, shell_of, tag_of, to_line, without_status
-from manage.configuration.constraints_follow import Around, Following, pattern_changes
-from manage.configuration.former_options import bring_up_to_date
-from manage.configuration.masked_values import unmask
-from manage.configuration.members import set_members
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.configuration.attribute_precedence import has_rule
+from manage.configuration.comments import add_comments, copy_inner_comments
+from manage.configuration.delete_objects import remove_object
+from manage.configuration.dotted_attribute_paths import find_value
+from manage.configuration.group_members import set_members
+from manage.configuration.id_index import NameIndex
+from manage.configuration.legacy_options import upgrade_legacy_options
+from manage.configuration.masked_secrets import unmask
 from manage.configuration.merge_options import merge
-from manage.configuration.name_index import NameIndex
-from manage.configuration.precedence import has_rule
 from manage.configuration.raw_xml import put_raw
-from manage.configuration.references import constraints_of, rename_references
-from manage.configuration.remarks import add_remarks, hand_over
-from manage.configuration.removing import remove_object
+from manage.configuration.reference_updates import ObjectScope, ReferenceUpdater, pattern_changes
+from manage.configuration.resource_references import constraints_of, rename_references
 from manage.configuration.sections import (
     RESOURCES,
-    a_kind,
     configuration_in,
     kind_of,
+    kind_with_article,
     object_id,
     objects_of,
     outermost,
     primitives,
     section_for,
 )
-from manage.configuration.value_paths import find_value
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.language.build import Context, OpenReference
-from manage.language.doubts import doubts
-from manage.language.kinds.access import in_former_access
-from manage.language.kinds.cluster import DEFAULT_SET_IDS
-from manage.language.kinds.resources import OPERATION
-from manage.language.objects import (
+from manage.language.object_types.acls import to_legacy_acl
+from manage.language.object_types.cluster import DEFAULT_SET_IDS
+from manage.language.object_types.resources import OPERATION
+from manage.language.parse import parse_line, parse_words
+from manage.language.parsed_objects import (
     AclTarget,
     AttributeSet,
     Bundle,
@@ -60,37 +59,41 @@ from manage.language.objects import (
     Tag,
     User,
 )
-from manage.language.parse import parse_line, parse_words
-from manage.language.translation import build
-from manage.language.words import Word
+from manage.language.typo_warnings import warnings_for_object
+from manage.language.word_splitting import Word
+from manage.language.xml_building import Context, OpenReference
+from manage.language.xml_conversion import build
 
 _NAMING_RESOURCES = (Container, Bundle, Constraint, Tag, RawXml)
 
 
 class Loading(Struct):
-    """What is known while a text is taken in."""
+    """Temporary state that is kept while several configuration objects are loaded into a working copy together."""
 
     former: dict[str, Element] = field(default_factory=dict)
-    """Objects that were taken away and may come again, by name: their ids are kept."""
+    """The previous versions of replaced objects, by name. Redefined objects reuse their internal IDs."""
     exactly: bool = False
-    """Whether objects become what the text says; else values are added to those that options and nodes have."""
+    """Whether option sets and nodes are replaced by the loaded text instead of merged with it."""
+    unmasks: bool = True
+    """Whether masked secrets are restored. If not, the caller must restore them."""
     open_references: list[OpenReference] = field(default_factory=list)
-    """To what may come later in the text."""
+    """References to objects that may be defined later in the text."""
 
 
 class WorkingCopy:
-    """The `cib` element as it was read, and a copy of it that changes.
+    """An editable copy of a CIB, together with the original that it was read from.
 
-    Invariant: whoever changes the copy does it by the methods of `document`, whose journal so has all that was done.
-    Every public method that changes something either does it all or raises LanguageError and changes nothing.
+    Make all changes through the methods of `document`, which records them in a change journal. Each public method
+    either succeeds entirely, or raises LanguageError and changes nothing.
     """
 
     def __init__(
         self, cib: Element, is_running: Callable[[str], bool] | None = None, *, with_status: bool = True
     ) -> None:
-        """`cib` stays as it is. `is_running` tells whether a resource is active, for refusing what would orphan it.
+        """Copy `cib` for editing.
 
-        The status is most of a large document: the copy has an empty one unless it is `with_status`.
+        The callback `is_running` reports whether a resource is active, so that changes that would orphan it can be
+        rejected. If `with_status` is false, the status section is not copied, which is much faster for a large CIB.
         """
         self.base = cib
         copy = clone(cib) if with_status else without_status(cib)
@@ -99,32 +102,32 @@ class WorkingCopy:
         self.document = Document(copy)
         self.is_running = is_running or (lambda resource: False)
         self.notices: list[str] = []
-        """What was done besides what was asked; whoever shows them empties the list."""
-        self.let_go: set[str] = set()
-        """Primitives that were removed or renamed by force: whoever did that knows that they may run."""
+        """Messages about the side effects of edits. The caller clears the list after displaying it."""
+        self.confirmed_removals: set[str] = set()
+        """Primitives that were deleted with force or renamed. A commit does not ask again if they are running."""
         self._pending_comments: list[str] = []
         self.loading: Loading | None = None
-        """While many objects are changed at once."""
+        """Set while a bulk load is in progress."""
         self._done: list[tuple[str, int]] = []
-        """Command lines that have changed something, each with the mark of the journal before it."""
+        """The undo stack: each command line with the journal position before it."""
         self._undone: list[tuple[str, list[JournalEntry]]] = []
-        """Those that were taken back, each with what that did."""
+        """The redo stack: each undone command line with the journal entries of its undo."""
         self._noted = 0
-        """The mark after the last of them."""
+        """The journal position after the last recorded command."""
         self._compared: tuple[JournalEntry | None, bool] = None, False
         self._refused: JournalEntry | None = None
 
     @classmethod
     def from_bytes(cls, data: bytes, is_running: Callable[[str], bool] | None = None) -> WorkingCopy:
-        """A copy of the document `data`. Raises MalformedXml."""
+        """Create a working copy from serialised XML. Raises MalformedXml."""
         return cls(parse_xml(data), is_running)
 
     @classmethod
     def between(cls, base: Element, cib: Element) -> WorkingCopy:
-        """A copy of `base` that has got the configuration of another document."""
+        """Create a working copy whose pending changes turn the configuration of `base` into the one in `cib`."""
         copy = cls(base)
         copy.document.set_attributes(copy.cib, cib.items())
-        copy.become(clone(configuration_in(cib)))
+        copy.replace_configuration(clone(configuration_in(cib)))
         return copy
 
     @property
@@ -139,12 +142,12 @@ class WorkingCopy:
 
     @cached_property
     def index(self) -> NameIndex:
-        """What the configuration has now."""
+        """The index of the current objects by name and reference."""
         return NameIndex(self.document)
 
     @property
     def schema(self) -> str:
-        """The name of the schema that the document claims."""
+        """The CIB's schema name, from `validate-with`."""
         return self.cib.get("validate-with", "")
 
     def objects(self) -> list[Element]:
@@ -152,95 +155,97 @@ class WorkingCopy:
         return objects_of(self.root)
 
     def find(self, identifier: str) -> Element | None:
-        """The object that people call by this name; resources before nodes of the same name."""
+        """Return the object with this name or ID, preferring a resource to a node of the same name."""
         found = self.find_all(identifier)
         return found[0] if found else None
 
     def find_all(self, identifier: str) -> list[Element]:
-        """All objects of that name or id, nodes last."""
+        """Return all objects with this name or ID, nodes last."""
         return self.index.objects(identifier)
 
     def find_node(self, name: str) -> Element | None:
-        """The node of that name or id; a name goes first."""
+        """Return the node with this name, or failing that, with this ID."""
         nodes = [each for each in self.find_all(name) if each.tag == "node"]
         return min(nodes, key=lambda each: each.get("uname") != name, default=None)
 
     def names(self, *tags: str) -> list[str]:
-        """The names of all objects of these elements, or of all."""
+        """Return the names of the objects with the given XML tags, or of all objects."""
         return [object_id(element) for element in self.objects() if not tags or element.tag in tags]
 
     def node_names(self) -> list[str]:
-        """The names of all nodes that have an entry."""
+        """Return the names of the nodes in the `nodes` section."""
         return self.names("node")
 
     def member_names(self) -> list[str]:
-        """Those of them that have a vote."""
+        """Return the names of the voting nodes."""
         return list(voters(self.document))
 
     def all_node_names(self) -> list[str]:
-        """The names of all nodes, also of those that resources bring: remote nodes, guests, and those of bundles."""
+        """Return the names of all nodes, including remote, guest and bundle nodes."""
         return list(dict.fromkeys((*self.node_names(), *voteless_nodes(self.document))))
 
     @property
     def changed(self) -> bool:
-        """True where something differs from what was read."""
+        """Whether the working copy differs from the original CIB."""
         if self._compared[0] is not self.document.last_entry:
             self._compared = self.document.last_entry, bool(compare_by_journal(self.base, self.document))
         return self._compared[1]
 
     @property
     def is_untouched(self) -> bool:
-        """Whether there is nothing in it that reading again would lose, not even something to undo."""
+        """Whether the working copy can be reloaded without losing edits, undo history or comments that the user has
+        entered.
+        """
         return not self._done and not self._undone and not self._pending_comments and not self.changed
 
     @property
     def text(self) -> str:
-        """The whole document in one line."""
+        """The whole CIB as a single line of XML."""
         return to_line(self.cib)
 
     def note_refusal(self) -> None:
-        """Remember that it could not be committed."""
+        """Record that a commit of the current state was rejected."""
         self._refused = self.document.last_entry
 
     @property
     def was_refused(self) -> bool:
-        """Whether it is as it could not be committed."""
+        """Whether the working copy is unchanged since its last rejected commit."""
         return self._refused is not None and self._refused is self.document.last_entry
 
-    # --- taking back
+    # --- undo and redo
 
     def note_step(self, line: str) -> None:
-        """Remember what a command line has done, so that it can be taken back."""
+        """Record the changes of a command line as one undo step."""
         if (mark := self.document.mark()) != self._noted:
             self._done.append((line.strip(), self._noted))
             self._undone.clear()
             self._noted = mark
 
     def undo(self) -> str:
-        """Take the last step back that has made a difference; returns its line, empty where there is none."""
+        """Undo the last step that changed something. Return its command line, or an empty string if there is none."""
         changes, taken_back = compare_by_journal(self.base, self.document), list[JournalEntry]()
         while self._done:
             line, self._noted = self._done.pop()
-            taken_back += self.document.take_back(self._noted)
+            taken_back += self.document.undo_for_redo(self._noted)
             if compare_by_journal(self.base, self.document) != changes:
                 self._undone.append((line, taken_back))
                 return line
         return ""
 
     def redo(self) -> str:
-        """Take a step again that was taken back; returns its line, empty where there is none."""
+        """Redo the last undone step. Return its command line, or an empty string if there is none."""
         if not self._undone:
             return ""
         line, taken_back = self._undone.pop()
-        self.document.undo_to(self._noted)  # what a line has left that failed since
+        self.document.undo_to(self._noted)  # Discard partial changes from commands that failed since.
         self.document.reverse(taken_back)
         self._done.append((line, self._noted))
         self._noted = self.document.mark()
         return line
 
     @contextmanager
-    def whole(self) -> Iterator[None]:
-        """Undo everything when the change fails."""
+    def atomic(self) -> Iterator[None]:
+        """Roll back all changes and notices if the enclosed block raises an exception."""
         mark, said = self.document.mark(), list(self.notices)
         try:
             yield
@@ -250,14 +255,16 @@ class WorkingCopy:
             raise
 
     @contextmanager
-    def following(self, *, may_add: bool = True, equips: bool = False, scope: Around | None = None) -> Iterator[None]:
-        """Around a change that may put resources into containers or take them out: what refers to them follows."""
-        following = Following(self.document, scope, may_add=may_add, equips=equips)
+    def updating_references(
+        self, *, may_add: bool = True, equips: bool = False, scope: ObjectScope | None = None
+    ) -> Iterator[None]:
+        """After the enclosed block, update references to resources that moved into or out of groups and clones."""
+        following = ReferenceUpdater(self.document, scope, may_add=may_add, equips=equips)
         yield
-        self.notices += following.catch_up()
+        self.notices += following.update_references()
 
-    def become(self, configuration: Element) -> None:
-        """Have this element, which stands in no document, in the place of its own."""
+    def replace_configuration(self, configuration: Element) -> None:
+        """Replace the whole configuration with the given detached element."""
         if parent_of(self.root) is None:
             self.document.insert(self.cib, configuration)
         else:
@@ -266,46 +273,46 @@ class WorkingCopy:
     # --- entering lines
 
     def enter(self, line: str, words: list[Word] | None = None) -> None:
-        """Take in one configuration line; a comment waits for the next object. Raises LanguageError.
+        """Parse and apply one crm line. A comment line is attached to the next object. Raises LanguageError.
 
-        `words`: those of the line, where it was split already.
+        Pass `words` if the line has already been split.
         """
         text = line.strip()
         if text.startswith("#"):
             self._pending_comments.append(text)
             return
         thing = parse_line(line) if words is None else parse_words(words, line)
-        with self.whole():
+        with self.atomic():
             try:
                 element = self.put(thing)
             except LanguageError as error:
                 if not error.line:
-                    error.line, error.start, error.end = line, *_place_of(line, error)
+                    error.line, error.start, error.end = line, *_span_of(line, error.word)
                 raise
             if self._pending_comments:
-                add_remarks(self.document, element, self._pending_comments)
+                add_comments(self.document, element, self._pending_comments)
                 self._pending_comments = []
-            self.notices += bring_up_to_date(self.document, element)
-            self.notices += doubts(thing)
+            self.notices += upgrade_legacy_options(self.document, element)
+            self.notices += warnings_for_object(thing)
 
-    def forget_comments(self) -> None:
-        """Comments belong to the object that follows at once; something else came."""
+    def discard_pending_comments(self) -> None:
+        """Discard the comment lines that the user entered but did not follow with an object definition."""
         self._pending_comments = []
 
     def put(self, thing: ConfigurationObject, update: bool = False) -> Element:
-        """Add an object; with `update` it may take the place of one of the same name. Returns its element.
+        """Add an object and return its element. With `update`, replace any object of the same name.
 
-        Options and nodes are merged, value by value, into what is there.
+        Option sets and nodes are merged into the existing ones, value by value.
         """
         if self.loading is not None or not isinstance(thing, _NAMING_RESOURCES):
             return self._put(thing, update)
         is_new = not isinstance(thing, RawXml) and not (
             self.index.all_with_id(thing.id) and self._previous(thing) is not None
         )
-        around = Around(self.index, thing.id, _members_of(thing)) if is_new else None
-        if around is not None and not around.may_follow(_named_by(thing)):
+        around = ObjectScope(self.index, thing.id, _members_of(thing)) if is_new else None
+        if around is not None and not around.may_need_update(_named_by(thing)):
             return self._put(thing, update)
-        with self.following(scope=around):
+        with self.updating_references(scope=around):
             return self._put(thing, update)
 
     def _put(self, thing: ConfigurationObject, update: bool) -> Element:
@@ -313,7 +320,7 @@ class WorkingCopy:
             return self._add_monitor(thing)
         if isinstance(thing, RawXml):
             return put_raw(self, thing, update)
-        if isinstance(thing, User) and not self.has_former_access:
+        if isinstance(thing, User) and not self.uses_legacy_acls:
             return self._put_user(thing, update)
         previous = self._previous(thing)
         former, exactly = previous, False
@@ -326,14 +333,21 @@ class WorkingCopy:
         if previous is not None and not (merging or update) and tag_of(previous) != "fencing-topology":
             raise LanguageError(
                 kind_of(previous),
-                f"the id '{object_id(previous)}' is in use by {a_kind(previous)}: choose another id, or change that",
+                f"the id '{object_id(previous)}' is in use by {kind_with_article(previous)}: choose another id, or "
+                "edit the existing object",
+                word=object_id(previous),
             )
         element = build(thing, self._context_without(previous), former)
-        if element.tag == "acl_role" and self.has_former_access:
-            in_former_access(element)
-        self.notices += unmask(element, self.root, self.base)
+        if element.tag == "acl_role" and self.uses_legacy_acls:
+            to_legacy_acl(element)
+        if self.loading is None or self.loading.unmasks:
+            self.notices += unmask(element, self.root, self.base)
         if previous is not None and not isinstance(thing, Properties) and not _is_alike(previous, element):
-            raise LanguageError(kind_of(element), f"'{object_id(previous)}' is {a_kind(previous)} already")
+            raise LanguageError(
+                kind_of(element),
+                f"'{object_id(previous)}' already exists as {kind_with_article(previous)}",
+                word=object_id(previous),
+            )
         if isinstance(thing, Properties) and not (exactly or (update and thing.id)):
             _check_rules(previous, element)
         if previous is None:
@@ -342,27 +356,29 @@ class WorkingCopy:
             merge(self.document, previous, element)
             element = previous
         else:
-            _take_place(self.document, previous, element)
+            _replace_object(self.document, previous, element)
         if isinstance(thing, (Container, Bundle)):
             set_members(self, element, _members_of(thing))
         return element
 
     def _context_without(self, previous: Element | None) -> Context:
-        """What building an object needs to know, where it takes the place of another one."""
+        """Return a context for building an object's XML that may reuse the IDs of `previous`, the object being
+        replaced.
+        """
         open_references = None if self.loading is None else self.loading.open_references
         return Context(self.root, partial(self.index.is_used, without=previous), open_references)
 
     def free_id(self, wanted: str) -> str:
-        """That id, with a number behind it where it is in use."""
+        """Return `wanted`, with a numeric suffix if that ID is in use."""
         return self._context_without(None).free_id(wanted)
 
     @property
-    def has_former_access(self) -> bool:
-        """Whether access lists have the form that they had before pacemaker-2.0."""
+    def uses_legacy_acls(self) -> bool:
+        """Whether the CIB uses the ACL syntax from before schema pacemaker-2.0."""
         return version_of(self.schema) < (2, 0)
 
     def _put_user(self, thing: User, update: bool) -> Element:
-        """Permissions of a user go into a role of his own, as in an upgrade."""
+        """Add a legacy ACL user, moving its permissions into a generated role as a schema upgrade would."""
         roles = thing.roles
         if thing.permissions:
             role = f"auto-{thing.id}"
@@ -371,8 +387,8 @@ class WorkingCopy:
         return self.put(AclTarget("acl_target", thing.id, roles), update)
 
     def _as_clone(self, thing: Container) -> Container:
-        """The current form of `ms`: a promotable clone."""
-        self.notices.append(f"ms {thing.id} is written in its current form, a clone with promotable=true")
+        """Convert a legacy `ms` resource to a promotable clone."""
+        self.notices.append(f"ms {thing.id} was converted to its current equivalent, a clone with promotable=true")
         sets = list(thing.sets)
         place = next((n for n, content in enumerate(sets) if content.keyword == "meta" and not content.rules), None)
         pair = Pair("promotable", "true")
@@ -390,12 +406,14 @@ class WorkingCopy:
             wanted = thing.id or ("" if thing.content.reference else DEFAULT_SET_IDS[thing.keyword])
             found = self.index.with_id(wanted) if wanted else None
             if found is not None and kind_of(found) != thing.keyword:
-                raise LanguageError(thing.keyword, f"the id '{wanted}' is in use by {a_kind(found)}")
+                raise LanguageError(
+                    thing.keyword, f"the id '{wanted}' is in use by {kind_with_article(found)}", word=wanted
+                )
             return found
         if isinstance(thing, Node):
             nodes = [e for name in (thing.name, thing.id) if name for e in self.find_all(name) if e.tag == "node"]
             alike = [e for e in nodes if thing.name == e.get("uname") or thing.id == e.get("id") != ""]
-            # Of two entries for one name, which a renumbered node leaves behind, the line means the one with its id.
+            # A renumbered node can leave two entries with the same name. Prefer the one with the matching ID.
             return min(alike, key=lambda e: (thing.name != e.get("uname"), thing.id != e.get("id")), default=None)
         return next((e for e in self.find_all(thing.id) if e.tag != "node"), None)
 
@@ -410,7 +428,9 @@ class WorkingCopy:
     def _add_monitor(self, thing: Monitor) -> Element:
         element = self.find(thing.id)
         if element is None or element.tag not in ("primitive", "template"):
-            raise LanguageError("monitor", f"there is no primitive '{thing.id}'{self.suggest(thing.id, 'primitive')}")
+            raise LanguageError(
+                "monitor", f"there is no primitive '{thing.id}'{self.suggest(thing.id, 'primitive')}", word=thing.id
+            )
         operations = next((child for child in children(element) if child.tag == "operations"), None)
         if operations is None:
             operations = self.document.add(element, "operations")
@@ -422,7 +442,8 @@ class WorkingCopy:
             if other.get("name") == "monitor" and other.get("interval") == thing.interval:
                 raise LanguageError(
                     "monitor",
-                    f"'{thing.id}' has a monitor with interval {thing.interval} already: use another interval",
+                    f"'{thing.id}' already has a monitor with interval {thing.interval}: use another interval",
+                    word=thing.id,
                 )
         made.set("id", context.free_id(f"{thing.id}-monitor-{thing.interval}"))
         self.document.insert(operations, made)
@@ -431,7 +452,7 @@ class WorkingCopy:
     # --- members of containers
 
     def modify_group(self, group: str, verb: str, member: str, where: str = "", neighbour: str = "") -> None:
-        """`modgroup`: add a primitive to a group (after or before another member), or take one out."""
+        """Add a primitive to a group, optionally before or after another member, or remove it."""
         element = self.find(group)
         if element is None or element.tag != "group":
             raise LanguageError("modgroup", f"there is no group '{group}'{self.suggest(group, 'group')}")
@@ -444,30 +465,30 @@ class WorkingCopy:
             members.remove(member)
         else:
             if member in members:
-                raise LanguageError("modgroup", f"'{member}' is in group '{group}' already")
+                raise LanguageError("modgroup", f"'{member}' is already in group '{group}'")
             place = len(members)
             if where:
                 if neighbour not in members:
                     raise LanguageError("modgroup", f"'{neighbour}' is not in group '{group}' ({', '.join(members)})")
                 place = members.index(neighbour) + (where == "after")
             members.insert(place, member)
-        with self.whole(), self.following(equips=True):
+        with self.atomic(), self.updating_references(equips=True):
             set_members(self, element, tuple(members))
 
     # --- removing, renaming, values
 
     def delete(self, identifiers: list[str], force: bool = False) -> None:
-        """Remove objects; what refers to them is adjusted, with a notice each. A running resource needs `force`."""
+        """Delete objects and update the references to them. Deleting a running resource requires `force`."""
         before = primitives(self.root) if force else []
         named = [(identifier, self.find(identifier)) for identifier in identifiers]
-        with self.whole(), self.following():
+        with self.atomic(), self.updating_references():
             for identifier, element in named:
                 if element is None:
                     raise LanguageError("delete", f"there is no object '{identifier}'{self.suggest(identifier)}")
-                if self.root in element.iterancestors():  # it may have gone with another one
+                if self.root in element.iterancestors():  # It may have been removed with another object.
                     remove_object(self, element, force)
         if force:
-            self.let_go.update(set(before).difference(primitives(self.root)))
+            self.confirmed_removals.update(set(before).difference(primitives(self.root)))
 
     def rename(self, old: str, new: str, force: bool = False) -> None:
         """Change an object's id everywhere."""
@@ -475,21 +496,21 @@ class WorkingCopy:
         if element is None:
             raise LanguageError("rename", f"there is no object '{old}'{self.suggest(old)}")
         if element.tag in ("node", "cluster_property_set", "fencing-topology", "meta_attributes"):
-            raise LanguageError("rename", f"{a_kind(element)} cannot be renamed")
+            raise LanguageError("rename", f"{kind_with_article(element)} cannot be renamed")
         if self.index.with_id(new) is not None:
             raise LanguageError("rename", f"the id '{new}' is in use")
         if element.tag in ("primitive", "bundle") and not force and self.is_running(old):
             raise LanguageError("rename", f"resource '{old}' is running: stop it first, or use --force")
-        with self.whole():
+        with self.atomic():
             self.document.set_attribute(element, "id", new)
             rename_references(self.document, old, new)
             if element.tag in RESOURCES and outermost(element) is element:
                 self.notices += [said for each in constraints_of(self.root) for said in pattern_changes(each, old, new)]
-        self.let_go.add(old)
+        self.confirmed_removals.add(old)
 
     def set_value(self, path: str, value: str) -> None:
-        """`set id.name value`, `set id.op[.interval].name value`: change one value that is there."""
-        with self.whole():
+        """Change the existing value at the path `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`."""
+        with self.atomic():
             target, attribute = find_value(self, path)
             self.document.set_attribute(target, attribute, value)
             if target.tag == "op" and attribute == "interval":
@@ -498,35 +519,38 @@ class WorkingCopy:
                     self.document.set_attribute(target, "id", made)
 
     def get_value(self, path: str) -> str:
-        """The value that `set` would change."""
+        """Return the value at a path that `set_value` accepts."""
         target, attribute = find_value(self, path)
         return target.get(attribute, "")
 
     def erase(self, nodes: bool = False) -> None:
-        """Remove everything but the nodes, or the nodes alone."""
+        """Remove all objects except the nodes, or only the nodes if `nodes` is set."""
         self.empty_sections(nodes)
         self.drop_empty_topology()
 
     def empty_sections(self, nodes: bool = False) -> None:
-        """Take away all objects but the nodes, or the nodes alone; what then has no content may not stay."""
+        """Empty all configuration sections except the nodes section. If `nodes` is true, empty only the nodes section.
+
+        This can leave an empty fencing topology, which the caller must remove with `drop_empty_topology`.
+        """
         for section in children(self.root):
             if (section.tag == "nodes") == nodes:
                 for child in list(section):
                     self.document.remove(child)
 
     def drop_empty_topology(self) -> None:
-        """Take away a fencing topology without levels, which no schema allows."""
+        """Remove the fencing topology section if it has no levels."""
         for section in children(self.root):
             if section.tag == "fencing-topology" and not children(section):
                 self.document.remove(section)
 
     def suggest(self, name: str, *tags: str) -> str:
-        """The end of a sentence that proposes the name which is nearest, where one is near."""
+        """Return a "did you mean" suffix with the closest object name, or an empty string."""
         return did_you_mean(name, self.names(*tags))
 
 
 def name_of(thing: ConfigurationObject) -> str:
-    """What people call the object by that a line describes, as `object_id` has it for an element."""
+    """Return the name by which users refer to a parsed object, like `object_id` for an element."""
     if isinstance(thing, Properties):
         return thing.id or DEFAULT_SET_IDS[thing.keyword]
     return thing.name if isinstance(thing, Node) else thing.id
@@ -537,7 +561,7 @@ def _is(element: Element | None, tag: str) -> bool:
 
 
 def _is_alike(previous: Element, element: Element) -> bool:
-    """Whether one can take the place of the other: of the same kind, or a clone in its old and in its present form."""
+    """Return whether two objects have the same type, treating `master` and `clone` as one type."""
     return tag_of(previous) == tag_of(element) or {tag_of(previous), tag_of(element)} == {"master", "clone"}
 
 
@@ -548,15 +572,15 @@ def _members_of(thing: ConfigurationObject) -> tuple[str, ...]:
 
 
 def _named_by(thing: ConfigurationObject) -> list[str]:
-    """What a constraint or a tag names."""
+    """Return the IDs that a constraint or tag refers to."""
     if isinstance(thing, Tag):
         return list(thing.members)
     return thing.named if isinstance(thing, Constraint) else []
 
 
-def _take_place(document: Document, previous: Element, element: Element) -> None:
-    """Put an object into the place of its earlier version, with its members and remarks."""
-    hand_over(document, previous, element)
+def _replace_object(document: Document, previous: Element, element: Element) -> None:
+    """Replace an object with its new version, carrying over its members and comments."""
+    copy_inner_comments(document, previous, element)
     for child in children(previous):
         if child.tag in RESOURCES:
             document.remove(child)
@@ -565,18 +589,19 @@ def _take_place(document: Document, previous: Element, element: Element) -> None
 
 
 def _check_rules(previous: Element | None, element: Element) -> None:
-    """A rule would make values conditional that were given without one."""
+    """Reject adding a rule to an existing attribute set, because the values already in it would become conditional."""
     if previous is None or not has_rule(element):
         return
     raise LanguageError(
         kind_of(previous),
-        f"the set '{previous.get('id')}' is there already and a rule would apply to all of it: "
-        f"name another set, as in '{kind_of(previous)} ID: rule …'",
+        f"the attribute set '{previous.get('id')}' already exists, and the new rule would also apply to "
+        f"its existing values. Put the rule in a set with a new ID, as in '{kind_of(previous)} ID: rule "
+        "…'",
+        word=previous.get("id", ""),
     )
 
 
-def _place_of(line: str, error: LanguageError) -> tuple[int, int]:
-    """Where the first quoted word of a message stands in the line; nowhere when it is not in it."""
-    word = error.message.partition("'")[2].partition("'")[0]
+def _span_of(line: str, word: str) -> tuple[int, int]:
+    """Return the start and end of `word` among the arguments of `line`, or (-1, -1) if it is absent."""
     start = line.find(word, line.find(" ")) if word else -1
     return (start, start + len(word)) if start >= 0 else (-1, -1)

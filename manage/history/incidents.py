@@ -1,6 +1,6 @@
-"""The incidents of all nodes as one account, in words, and what they add up to for each service.
+"""Merges the incident records of all nodes, describes them, and computes the availability of each service.
 
-Times are milliseconds since the epoch.
+Times are in milliseconds since the epoch.
 """
 
 from __future__ import annotations
@@ -15,61 +15,71 @@ import msgspec
 from msgspec.structs import replace
 
 from crmd.client import Client, ClientError
-from crmd.incidents.files import DIRECTORY, IncidentFiles, NodeIncidents
+from crmd.incidents.incident_text import describe
 from crmd.incidents.records import Incident, Outage, merged
-from crmd.incidents.wording import describe
+from crmd.incidents.storage import DIRECTORY, IncidentFiles, NodeIncidents
 from ipc import exit_codes
-from ipc.decoding import from_json
-from manage.actions.other_nodes import AT_ONCE
-from manage.ground.durations import in_words
-from manage.ground.failure import Failure
-from manage.history.source import INCIDENTS, HistorySource, NodeLogs
-from manage.history.transition_words import listed
-from pengine.causes.occurrence import Code
+from ipc.transport.safe_decoding import from_json
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.common.durations import human_duration
+from manage.common.tool_error import Failure
+from manage.history.log_locations import INCIDENTS, HistorySource, NodeLogs
+from manage.history.transition_summary import listed
+from pengine.causes.incident_events import Code
 
 
 class Incidents(msgspec.Struct, frozen=True):
-    """Those that touch a time frame, oldest first."""
+    """The incidents that overlap a period, oldest first."""
 
     since: int
-    """From when on any node has kept them, if that is later than what was asked for."""
+    """The start of the requested period, or the start of the records if that is later."""
     until: int
     incidents: list[Incident]
     missing: dict[str, str]
-    """Nodes whose accounts could not be had, each with why."""
+    """For each node whose records could not be read, the reason."""
 
 
 class Availability(msgspec.Struct, frozen=True):
-    """How one service did in a time frame. Nobody looks all the time, so that each figure has two bounds."""
+    """The availability of one service during a period.
+
+    Monitoring is periodic, so each figure has a lower and an upper bound.
+    """
 
     service: str
     outages: int
     planned: int
-    """So many of them."""
+    """The number of planned outages."""
     away_at_least_s: float
     away_at_most_s: float
     percent_at_least: float
     percent_at_most: float
     causes: dict[str, int]
-    """How often each has occurred, the most frequent first."""
+    """The number of outages for each cause, most frequent first."""
 
 
 def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) -> Incidents:
-    """`nodes`: all of a running cluster. Where it does not run here, this node's files are read. Raises Failure."""
+    """Collect the incidents of a period from the running cluster's `nodes` or from a report.
+
+    If the cluster is not running on this node, read only the local files. Raises Failure.
+    """
     asked = _ask_members(nodes, since) if source.live else None
     if asked is None:
-        asked = dict.fromkeys(nodes, "the cluster does not run here")
+        asked = dict.fromkeys(nodes, "the cluster is not running on the local node")
         asked |= {node.name: _in_files(node, since, is_live=source.live) for node in source.nodes}
-    return together(asked, since, until)
+    return merge_records(asked, since, until)
 
 
-def together(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
-    """`asked`: by node its account, or why there is none. Raises Failure where no node has one."""
+def merge_records(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
+    """Merge the incident records that several nodes returned for a period.
+
+    `asked` maps each node to its records, or to an error message if the query failed. Raises Failure if all queries
+    failed.
+    """
     accounts = [each for each in asked.values() if isinstance(each, NodeIncidents)]
     missing = {node: each for node, each in asked.items() if isinstance(each, str)}
     if not accounts:
         whys = tuple(f"{node}: {why}" for node, why in missing.items())
-        raise Failure(exit_codes.NO_INPUT, "no node's incidents can be read", whys)
+        raise Failure(exit_codes.NO_INPUT, "cannot read the incident records of any node", whys)
     kept_since = min((each.since for each in accounts if each.since), default=until)
     found = merged((incident for each in accounts for incident in each.incidents), until)
     within = [each for each in found if each.began <= until and (each.ended or until) >= since]
@@ -84,24 +94,24 @@ def _ask_members(nodes: Iterable[str], since: int) -> dict[str, NodeIncidents | 
         if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
             raise Failure(error.rc, error.text) from error
         return None
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         return dict(zip(names, pool.map(lambda name: _ask(name, since), names), strict=True))
 
 
 def _ask(node: str, since: int) -> NodeIncidents | str:
     try:
         with Client.connect() as client:
-            return account_in(client.incidents(node, since))
+            return decode_incidents(client.incidents(node, since))
     except ClientError as error:
         return error.text
 
 
-def account_in(answer: bytes) -> NodeIncidents | str:
-    """What a node has answered, or why that is no account."""
+def decode_incidents(answer: bytes) -> NodeIncidents | str:
+    """Decode a node's incident records, or return an error message."""
     try:
         return from_json(zlib.decompress(answer), NodeIncidents)
     except (zlib.error, msgspec.MsgspecError) as error:
-        return f"its answer can't be read: {error}"
+        return f"cannot decode the node's response: {error}"
 
 
 def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | str:
@@ -116,8 +126,8 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
         return f"{INCIDENTS}: {error}"
 
 
-def story(incident: Incident, now: int) -> str:
-    """`node3 lost (no answer on any link); fenced after 1 s; mail on node2 after 3 s, away for 2 to 4 s`."""
+def describe_incident(incident: Incident, now: int) -> str:
+    """Summarise an incident in one line: its cause, the recovery steps and the downtime of each service."""
     clauses = [incident.cause + _times(incident.steps[0].times)]
     for step in incident.steps[1:]:
         is_same_node = incident.code == Code.NODE_LOST and step.event.node == incident.steps[0].event.node
@@ -125,37 +135,37 @@ def story(incident: Incident, now: int) -> str:
         clauses.append(f"{text} after {_span(step.at - incident.began)}{_times(step.times)}")
     together: dict[str, list[str]] = {}
     for outage in incident.outages:
-        together.setdefault(_fate(outage, incident.began, now), []).append(outage.service)
+        together.setdefault(_describe_outage(outage, incident.began, now), []).append(outage.service)
     clauses += [f"{listed(dict.fromkeys(names))} {fate}" for fate, names in together.items()]
     if not incident.outages and incident.ended:
-        clauses.append("no service was away")
-    left = f". Left to do then: {listed(incident.left)}" if incident.left else ""
+        clauses.append("no downtime")
+    left = f". Unresolved at the time: {listed(incident.left)}" if incident.left else ""
     return "; ".join(clauses) + (" (planned)" if incident.is_planned else "") + left
 
 
-def _fate(outage: Outage, began: int, now: int) -> str:
-    away = bounds_in_words(*outage.bounds(0, now))
+def _describe_outage(outage: Outage, began: int, now: int) -> str:
+    away = format_bounds(*outage.bounds(0, now))
     if not outage.back_at:
-        return f"still away, for {away} so far"
-    end = f"on {listed(outage.nodes)}" if outage.nodes else "given up on request"
-    return f"{end} after {_span(outage.back_at - began)}, away for {away}"
+        return f"still down, for {away} so far"
+    end = f"running on {listed(outage.nodes)}" if outage.nodes else "stopped on request"
+    return f"{end} after {_span(outage.back_at - began)}, downtime {away}"
 
 
-def bounds_in_words(least_ms: float, most_ms: float) -> str:
-    """Rounded outwards, so that what is said stays true."""
+def format_bounds(least_ms: float, most_ms: float) -> str:
+    """Format a range of durations. The bounds are rounded outwards, so that the range contains the true value."""
     least, most = math.floor(least_ms / 1000), math.ceil(most_ms / 1000)
     if not least:
-        return f"at most {_whole(most)}" if most else "0 s"
-    return f"{least} to {most} s" if most < 60 else f"{_whole(least)} to {_whole(most)}"
+        return f"at most {_format_seconds(most)}" if most else "0 s"
+    return f"{least} to {most} s" if most < 60 else f"{_format_seconds(least)} to {_format_seconds(most)}"
 
 
-def _whole(seconds: int) -> str:
+def _format_seconds(seconds: int) -> str:
     units = ((seconds // 86400, "d"), (seconds // 3600 % 24, "h"), (seconds // 60 % 60, "min"), (seconds % 60, "s"))
     return " ".join(f"{count} {unit}" for count, unit in units if count)
 
 
 def _span(ms: int) -> str:
-    return f"{max(0, ms) / 1000:.1f} s" if ms < 9950 else in_words(ms / 1000)
+    return f"{max(0, ms) / 1000:.1f} s" if ms < 9950 else human_duration(ms / 1000)
 
 
 def _times(times: int) -> str:
@@ -163,7 +173,7 @@ def _times(times: int) -> str:
 
 
 def availability(told: Incidents, services: Iterable[str]) -> Iterator[Availability]:
-    """Of these, and of all others that were away."""
+    """Yield the availability of the given services, and of any other service that had an outage."""
     outages: dict[str, list[tuple[Incident, Outage]]] = {name: [] for name in services}
     for incident in told.incidents:
         for outage in incident.outages:
@@ -181,7 +191,11 @@ def availability(told: Incidents, services: Iterable[str]) -> Iterator[Availabil
 
 
 def _covered(spans: Iterable[tuple[int, int]], frame: Incidents) -> int:
-    """No time counts twice: the last good look before an outage may be older than the end of the one before it."""
+    """Return the total duration of the outages in `spans` that lies within the period `frame`, counting overlaps once.
+
+    Outages can overlap, because each is counted from the last successful monitor, which may have run before the
+    previous outage ended.
+    """
     covered, reached = 0, frame.since
     for begin, given_end in sorted(spans):
         end = min(given_end or frame.until, frame.until)

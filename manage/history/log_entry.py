@@ -1,7 +1,7 @@
-"""Lines of logs: when they were written, and what they say.
+"""Parses the timestamp, level, message and fields of a log line.
 
-Understood are the lines of the cluster's daemons (`ipc.note`), of resource agents (tag, then the time), and of system
-logs with either form of time. A line without a time belongs to the one before it.
+The supported formats are those of the cluster daemons (`ipc.log.record`), of resource agents (a tag, then the time),
+and of syslog with a traditional or ISO timestamp. A line without a timestamp continues the previous line.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Literal
 from msgspec import Struct, field
 
 from cib.values.dates import fixed_zone
-from ipc.digits import is_number
+from ipc.text.integer_parsing import is_number
 from manage.history.legacy_log import with_legacy_fields
-from manage.history.times import MONTHS
+from manage.history.time_formats import MONTHS
 
 Level = Literal["debug", "info", "notice", "warning", "error", "critical"]
 
@@ -27,10 +27,10 @@ _TIME = re.compile(
 _NOTE = re.compile(
     r"(\S+) ([\w.-]+) *\[\d+\]:?(?: \([^()]{1,100}\))?\s+(debug|info|notice|warning|error|crit|critical): +"
 )
-"""Pacemaker's own lines have the name of a function, and colons where ours have none."""
+"""Matches the node, process and level. Pacemaker's lines also contain a function name and extra colons."""
 _TAIL = re.compile(r" \[([\w.-]+)((?: \w+=(?:\"[^\"]*\"|[^\s\"]+))*)\]")
 _TAILS_TRIED = 8
-"""A quoted value may itself hold what looks like the begin of the fields."""
+"""How many opening brackets to try as the start of the fields. A quoted value may itself contain brackets."""
 _FIELD = re.compile(r" (\w+)=(\"[^\"]*\"|[^\s\"]+)")
 _LEVEL_WORD = re.compile(r"\b(debug|info|notice|warning|warn|error|err|crit|critical|emerg|alert)\b:", re.IGNORECASE)
 _LEVELS: dict[str, Level] = {
@@ -49,7 +49,7 @@ class LoggedOperation(Struct, frozen=True):
 
 
 class LogEntry(Struct, frozen=True):
-    """What was logged at one moment. `line` is all of it as it stands in the file, further lines included."""
+    """A parsed log entry. `line` is its complete text, including continuation lines."""
 
     at: float
     node: str
@@ -58,7 +58,7 @@ class LogEntry(Struct, frozen=True):
     text: str = ""
     process: str = ""
     event: str = ""
-    """The daemons' stable name for what happened, such as `view.installed`; empty in the lines of others."""
+    """The stable event name, such as `view.installed`. Empty for lines from other programs."""
     fields: dict[str, str] = field(default_factory=dict)
 
     def number(self, name: str) -> int:
@@ -73,17 +73,17 @@ class LogEntry(Struct, frozen=True):
         return LoggedOperation(resource, task, self.number("interval_ms"), node) if resource and task and node else None
 
 
-class LineClock:
-    """Tells when lines were written. `newest`: no line is later; it settles the year where lines have none."""
+class TimestampParser:
+    """Parses the timestamps of log lines. A missing year is inferred from `newest`, the latest possible time."""
 
     def __init__(self, zone: tzinfo, newest: float) -> None:
         self._zone = zone
         self._newest = newest
         self._minute = ("", 0.0)
-        """The last minute that was looked up: lines of one minute follow each other."""
+        """A cache of the last parsed minute, which consecutive lines usually share."""
 
     def at(self, line: str) -> float | None:
-        """Return seconds since the epoch; None for a line without a time."""
+        """Return a line's timestamp in seconds since the epoch, or None if it has none."""
         found = _TIME.match(line)
         if found is None:
             return None
@@ -121,20 +121,23 @@ def _zone_of(offset: str) -> tzinfo:
 
 
 def read_entry(at: float, node: str, line: str) -> LogEntry:
-    """Take a line apart that was written on a node."""
+    """Parse a line from a node's log."""
     start = _TIME.match(line)
     rest = line[start.end() :] if start is not None else line
     note = _NOTE.match(rest)
     if note is not None:
-        text, event, fields = _take_apart(rest[note.end() :].rstrip())
+        text, event, fields = _split_fields(rest[note.end() :].rstrip())
         return LogEntry(at, node, line, _LEVELS[note[3]], text, note[2], event, with_legacy_fields(event, text, fields))
     said = _LEVEL_WORD.search(rest[:200])
     level = _LEVELS[said[1].lower()] if said is not None else "info"
     return LogEntry(at, node, line, level, rest.strip(), (start[1] or "") if start is not None else "")
 
 
-def _take_apart(said: str) -> tuple[str, str, dict[str, str]]:
-    """The sentence, the event and its fields, which `ipc.note` writes behind it."""
+def _split_fields(said: str) -> tuple[str, str, dict[str, str]]:
+    """Split a formatted log message into its text, event name and structured fields.
+
+    See `ipc.log.record` for the format.
+    """
     place = len(said)
     for _ in range(_TAILS_TRIED):
         place = said.rfind(" [", 0, place)

@@ -1,4 +1,4 @@
-"""Transitions: what was decided about, when it was carried out, and how that ended."""
+"""Matches saved scheduler inputs with the logged start, end and outcome of their transitions."""
 
 from __future__ import annotations
 
@@ -6,16 +6,20 @@ from collections.abc import Iterable
 
 from msgspec import Struct, field
 
-from ipc.digits import is_number
-from manage.ground.durations import in_words
-from manage.ground.packing import plain_name
-from manage.history.kept_inputs import KeptInput
+from ipc.text.integer_parsing import is_number
+from manage.common.compression import plain_name
+from manage.common.durations import human_duration
 from manage.history.log_entry import LogEntry
-from manage.history.transition_words import FAILURES, NAMED_MAX, Orders
+from manage.history.scheduler_inputs import SavedInput
+from manage.history.transition_summary import FAILURES, NAMED_MAX, TransitionActions
 
 
 class LoggedRun(Struct):
-    """What the controller's log says of a transition. In logs of earlier versions `number` is not the file's."""
+    """A transition as recorded in the controller's log.
+
+    `number` is the transition number. In logs from earlier releases, it is not the same as the number of the scheduler
+    input file.
+    """
 
     number: int
     began: float
@@ -23,12 +27,12 @@ class LoggedRun(Struct):
     outcome: str = ""
     """`complete`, `incomplete` or `aborted`; empty until the transition ends."""
     undone: int = 0
-    """How many of its actions were never done."""
-    orders: Orders = field(default_factory=Orders)
+    """The number of actions that were not run."""
+    orders: TransitionActions = field(default_factory=TransitionActions)
     abort_reason: str = ""
     input_name: str = ""
 
-    def take(self, entry: LogEntry) -> None:
+    def record(self, entry: LogEntry) -> None:
         """Record a log event that carries the number of this transition."""
         if entry.event == "pengine.input":
             self.input_name = plain_name(entry.fields.get("file", ""))
@@ -36,35 +40,39 @@ class LoggedRun(Struct):
             self.over, self.undone = entry.at, entry.number("unfinished")
             self.outcome, self.abort_reason = entry.fields.get("outcome", ""), entry.fields.get("reason", "")
         else:
-            self.orders.take(entry)
+            self.orders.record(entry)
 
     @property
     def result(self) -> str:
         """Describe how the transition ended."""
         if self.over is None:
-            return "its end is not in the log"
+            return "its outcome is not in the log"
         outcome = f"{self.outcome}: {self.abort_reason}" if self.abort_reason else self.outcome
-        left = f", {self.undone} {'actions were' if self.undone > 1 else 'action was'} not done" if self.undone else ""
+        left = f", {self.undone} {'actions were' if self.undone > 1 else 'action was'} not run" if self.undone else ""
         return f"{'failed' if self.orders.failures else outcome}{left}"
 
 
 class PastTransition(Struct, frozen=True):
-    """A kept input and, where the log has it, its run."""
+    """A saved scheduler input, together with the logged result of its transition if the log contains one."""
 
-    kept: KeptInput
+    kept: SavedInput
     run: LoggedRun | None
 
     @property
     def label(self) -> str:
-        """When it began, how long it took and how it ended, as far as that is known."""
+        """The duration and outcome of the transition, for display."""
         if self.run is None:
             return "not in the log"
         if self.run.over is None:
-            return "not over, or its end is not in the log"
-        return f"{in_words(self.run.over - self.run.began)}, {self.run.result}"
+            return "still running, or its outcome is not in the log"
+        return f"{human_duration(self.run.over - self.run.began)}, {self.run.result}"
 
-    def told(self, plans: str) -> str:
-        """Its plans; where they did not all come true they are called so, after what has failed."""
+    def describe(self, plans: str) -> str:
+        """Return a one-line description of the transition, given the text `plans` that lists its planned actions.
+
+        If the transition completed, that text is returned unchanged. Otherwise any failures come first, followed by
+        `the plan was: ...`.
+        """
         failures = self.run.orders.failures if self.run is not None else []
         if not failures and (self.run is None or not self.run.undone):
             return plans
@@ -72,14 +80,14 @@ class PastTransition(Struct, frozen=True):
 
 
 def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
-    """The runs that logs tell of, by node and name of the kept input."""
+    """Return the transitions in the log entries, keyed by node and input file name."""
     running: dict[tuple[str, str], LoggedRun] = {}
     unfinished: dict[tuple[str, str], LoggedRun] = {}
     found: dict[tuple[str, str], LoggedRun] = {}
     for entry in entries:
         if entry.event in FAILURES:
             runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
-            any(run.orders.take_failure(entry) for run in runs)
+            any(run.orders.record_failure(entry) for run in runs)
         number = entry.fields.get("transition", "")
         if not is_number(number):
             continue
@@ -87,7 +95,7 @@ def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
         if entry.event == "transition.begins":
             running[key] = unfinished[key] = LoggedRun(int(number), entry.at)
         elif (run := running.get(key)) is not None:
-            run.take(entry)
+            run.record(entry)
             if run.over is not None:
                 unfinished.pop(key, None)
             if run.input_name:

@@ -1,12 +1,12 @@
-"""Permissions of access lists: the short forms of common XPaths, in both directions."""
+"""Parse ACL permissions, and convert between common XPath expressions and their shortcuts."""
 
 from __future__ import annotations
 
 import re
 from functools import cache
 
-from manage.ground.errors import did_you_mean
-from manage.language.objects import Permission
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.language.parsed_objects import Permission
 
 SHORTCUTS: dict[str, tuple[str, str]] = {
     "meta": ("//primitive[@id='{}']/meta_attributes", "/nvpair[@name='{}']"),
@@ -20,7 +20,7 @@ SHORTCUTS: dict[str, tuple[str, str]] = {
     "status": ("/cib/status", ""),
     "cib": ("/cib", ""),
 }
-"""Shortcut: the XPath it stands for (with `{}` where it takes a name), and what a further name adds."""
+"""For each shortcut, its XPath template and the suffix that an optional extra name adds."""
 
 _PREFIXES = {
     "xpath": "xpath",
@@ -32,11 +32,11 @@ _PREFIXES = {
 }
 
 
-_NEEDS_TYPE = "attr: needs a type: beside it, as in 'type:node attr:uname'"
+_NEEDS_TYPE = "'attr:' must be combined with 'type:', as in 'type:node attr:uname'"
 
 
-class PermissionError_(ValueError):
-    """A permission that cannot be understood; `place` is the index of the word."""
+class InvalidPermission(ValueError):
+    """An ACL permission is invalid. `place` is the index of the offending word."""
 
     def __init__(self, message: str, place: int) -> None:
         super().__init__(message)
@@ -44,13 +44,13 @@ class PermissionError_(ValueError):
 
 
 def permission_from_words(access: str, words: list[str], description: str, identifier: str) -> list[Permission]:
-    """The permissions of one `read`, `write` or `deny`. An attribute belongs to the type before it.
+    """Parse the ACL permissions of one `read`, `write` or `deny` clause. Raises `InvalidPermission`.
 
-    Raises PermissionError_.
+    An `attribute:` word applies to the object type that precedes it.
     """
     made: list[Permission] = []
     waiting: tuple[int, str] | None = None
-    """An attribute that stands before its type, as `show` prints it."""
+    """An attribute that precedes its type, as in the output of `show`."""
     for place, word in enumerate(words):
         prefix, colon, rest = word.partition(":")
         field = _PREFIXES.get(prefix.lower()) if colon else None
@@ -62,7 +62,7 @@ def permission_from_words(access: str, words: list[str], description: str, ident
             elif waiting is None:
                 waiting = place, rest
             else:
-                raise PermissionError_(_NEEDS_TYPE, place)
+                raise InvalidPermission(_NEEDS_TYPE, place)
         elif field == "object_type":
             made.append(Permission(access, "", "", rest, waiting[1] if waiting else "", description, own_id))
             waiting = None
@@ -72,7 +72,7 @@ def permission_from_words(access: str, words: list[str], description: str, ident
             xpath = rest if field == "xpath" else _shortcut_xpath(word, place)
             made.append(Permission(access, xpath, "", "", "", description, own_id))
     if waiting is not None:
-        raise PermissionError_(_NEEDS_TYPE, waiting[0])
+        raise InvalidPermission(_NEEDS_TYPE, waiting[0])
     return made
 
 
@@ -80,20 +80,20 @@ def _shortcut_xpath(word: str, place: int) -> str:
     name, *arguments = word.split(":")
     known = (*SHORTCUTS, "xpath", "ref", "type", "attr")
     if name not in SHORTCUTS:
-        raise PermissionError_(
-            f"'{name}' is not something that a permission can be about ({', '.join(known)}){did_you_mean(name, known)}",
+        raise InvalidPermission(
+            f"'{name}' is not a valid permission target ({', '.join(known)}){did_you_mean(name, known)}",
             place,
         )
     base, further = SHORTCUTS[name]
     xpath = base
     if "{" in base:
         if not arguments or not arguments[0]:
-            raise PermissionError_(f"'{name}' needs a resource: {name}:RESOURCE", place)
+            raise InvalidPermission(f"'{name}' needs a resource: {name}:RESOURCE", place)
         xpath = base.format(arguments.pop(0))
     if arguments and further:
         xpath += further.format(arguments.pop(0))
     if arguments:
-        raise PermissionError_(f"'{name}' does not take '{arguments[0]}'", place)
+        raise InvalidPermission(f"'{name}' does not take '{arguments[0]}'", place)
     return xpath
 
 
@@ -105,7 +105,10 @@ def _pattern(template: str) -> str:
 
 @cache
 def _readers() -> list[tuple[str, re.Pattern[str]]]:
-    """The patterns of what the short forms stand for; few configurations have access lists, so not made beforehand."""
+    """Return the patterns that recognise the XPath of each ACL shortcut in crm syntax.
+
+    They are compiled lazily, since few clusters use ACLs.
+    """
     return [
         (name, re.compile(_pattern(base) + (f"(?:{_pattern(further)})?" if further else "") + "$"))
         for name, (base, further) in SHORTCUTS.items()
@@ -113,7 +116,7 @@ def _readers() -> list[tuple[str, re.Pattern[str]]]:
 
 
 def shortcut_of(xpath: str) -> str | None:
-    """The short form of an XPath, None where it has none."""
+    """Return the crm shortcut notation for an ACL permission's XPath, or None if there is none."""
     for name, pattern in _readers():
         if match := pattern.match(xpath):
             arguments = [group for group in match.groups() if group is not None]

@@ -1,6 +1,6 @@
-"""The words that configuration lines begin with, and how each kind is written.
+"""The keywords that start configuration lines, with their usage and examples.
 
-Imports nothing: the shell asks at each line whether it is one.
+This module imports nothing, because the shell consults it for every line.
 """
 
 USAGES = {
@@ -32,7 +32,8 @@ USAGES = {
     "role": ("role ID {read|write|deny [ID:] [description=…] SPEC…}…", "role operator write meta:web:target-role"),
     "acl_target": ("acl_target USER ROLE…", "acl_target joe operator"),
     "acl_group": ("acl_group GROUP ROLE…", "acl_group ops operator"),
-    "user": ("user USER {role:ROLE… | {read|write|deny SPEC…}…}   (becomes acl_target, and a role for permissions)",
+    "user": ("user USER {role:ROLE… | {read|write|deny SPEC…}…}   (stored as an acl_target; any read, write or "
+"deny rules are stored in a new role)",
              "user joe role:operator"),
     "tag": ("tag ID[:] OBJECT…", "tag stack vip web"),
     "alert": ("alert ID PATH [attributes …] [meta …] [select …] [to VALUE …]…",
@@ -40,16 +41,16 @@ USAGES = {
     "monitor": ("monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]", "monitor web 10s:20s"),
     "xml": ("xml '<element …>'", "xml '<primitive id=\"d\" class=\"ocf\" provider=\"heartbeat\" type=\"Dummy\"/>'"),
 }  # fmt: skip
-"""Keyword: its usage and an example."""
+"""The usage line and an example for each keyword."""
 
 KEYWORDS = tuple(word for word in USAGES if word != "xml")
 """The start symbols of the grammar."""
 
-OTHER_WORDS = {"resource": "primitive", "ms": "clone", "master": "clone", "collocation": "colocation"}
-"""Other words that begin a line, and whose grammar they share."""
+KEYWORD_ALIASES = {"resource": "primitive", "ms": "clone", "master": "clone", "collocation": "colocation"}
+"""Keyword aliases, each with the keyword whose grammar it shares."""
 
-OBJECT_WORDS = (*KEYWORDS, *OTHER_WORDS, "xml")
-"""Everything that a configuration line can begin with."""
+OBJECT_WORDS = (*KEYWORDS, *KEYWORD_ALIASES, "xml")
+"""All keywords and aliases that can start a configuration line."""
 
 
 def is_object_word(word: str) -> bool:
@@ -58,13 +59,13 @@ def is_object_word(word: str) -> bool:
 
 
 SECRETS = (
-    "\nPasswords of a command line are seen in the process list: leave them out, and let "
-    "'crm resource secret RSC set NAME' ask for them ('help secrets').\n"
+    "\nPasswords on a command line are visible in the process list. Omit them, and run 'crm resource "
+    "secret RSC set NAME', which prompts for the value (see 'crm help secrets').\n"
 )
 
 
 def usage_of(keyword: str) -> str:
-    """A page for a kind of line."""
-    usage, example = USAGES[OTHER_WORDS.get(keyword, keyword)]
+    """Return the usage text and example for a configuration keyword."""
+    usage, example = USAGES[KEYWORD_ALIASES.get(keyword, keyword)]
     page = f"Usage: {usage}\n\nExample: crm configure {example}\n"
     return page + (SECRETS if "params" in usage else "")

@@ -1,4 +1,4 @@
-"""From a line to the object that it describes; the same grammar completes lines and explains errors."""
+"""Parse crm configuration lines into objects. The same grammar drives completion and error messages."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from functools import cache
 from msgspec import Struct
 
 from cib.tree.xml import MalformedXml, parse_xml
-from manage.ground.errors import LanguageError, did_you_mean
-from manage.language import terminals
-from manage.language.constraint_items import TransformError
-from manage.language.grammar_tables import kept_in, load_tables
-from manage.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
-from manage.language.objects import ConfigurationObject, RawXml
-from manage.language.parser import END, Parser, Tables, UnexpectedWord
-from manage.language.pasted import begins_other_remark, false_quote, why_not_first
+from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.language import grammar_terminals
+from manage.language.constraint_parsing import TransformError
+from manage.language.keywords import KEYWORD_ALIASES, KEYWORDS, OBJECT_WORDS
+from manage.language.lalr_parser import END, Parser, Tables, UnexpectedWord
+from manage.language.parsed_objects import ConfigurationObject, RawXml
+from manage.language.parser_table_cache import kept_in, load_tables
+from manage.language.paste_errors import line_start_hint, starts_foreign_comment, typographic_quote
 from manage.language.syntax_tree import Token
-from manage.language.translation import to_object
-from manage.language.words import UnbalancedQuote, Word, split_words
+from manage.language.word_splitting import UnbalancedQuote, Word, split_words
+from manage.language.xml_conversion import to_object
 
 
 @cache
@@ -28,16 +28,16 @@ def _tables() -> Tables:
 
 
 class Expectation(Struct, frozen=True):
-    """What the grammar accepts at a place of a line."""
+    """The terminals that the grammar accepts at one position in a line, for completion."""
 
     keyword: str
     terminals: tuple[str, ...]
     words: tuple[str, ...]
-    """Words before the place, without the keyword."""
+    """The words before that position, excluding the keyword."""
 
 
 def parse_line(line: str) -> ConfigurationObject:
-    """The object that a configuration line describes. Raises LanguageError with the place of the fault."""
+    """Parse a configuration line into an object. Raises LanguageError with the position of the error."""
     try:
         words = split_words(line)
     except UnbalancedQuote as error:
@@ -46,18 +46,18 @@ def parse_line(line: str) -> ConfigurationObject:
 
 
 def parse_words(words: list[Word], line: str) -> ConfigurationObject:
-    """As `parse_line`, for a line that was split already."""
+    """Parse a configuration line that has already been split into words. Raises LanguageError."""
     if not words:
         raise LanguageError("", "the line is empty", syntax=True)
     head = words[0].text.lower()
     if head == "xml":
         return _raw_xml(words, line)
-    keyword = OTHER_WORDS.get(head, head)
+    keyword = KEYWORD_ALIASES.get(head, head)
     if keyword not in KEYWORDS:
-        why = why_not_first(head) or did_you_mean(head, OBJECT_WORDS)
+        why = line_start_hint(head) or did_you_mean(head, OBJECT_WORDS)
         if head == "crm":
-            why = ": this line is for a shell; here it goes without 'crm configure'"
-        message = f"'{words[0].text}' is not a kind of object{why}"
+            why = ": remove 'crm configure' from the start of the line"
+        message = f"'{words[0].text}' is not an object type{why}"
         raise LanguageError("", message, line, words[0].start, words[0].end, syntax=True)
     parser = Parser(_tables(), keyword)
     for place, word in enumerate(words[1:], 1):
@@ -65,62 +65,68 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
         try:
             _feed(parser, keyword, word, following, line)
         except LanguageError:
-            _refuse_gap(words[1 : place + 1], keyword, line)
-            _refuse_false_quote(words[: place + 1], keyword, line)
+            _reject_placeholder(words[1 : place + 1], keyword, line)
+            _reject_typographic_quote(words[: place + 1], keyword, line)
             raise
     accepted = parser.choices()
     try:
         tree = parser.end()
     except UnexpectedWord:
-        message = f"the line ends early: expected {_listed(terminals.labels(accepted))}"
+        message = f"the line ends early: expected {_listed(grammar_terminals.labels(accepted))}"
         raise LanguageError(keyword, message, line, len(line.rstrip()), len(line.rstrip()) + 1, syntax=True) from None
     try:
         return to_object(head, tree)
     except TransformError as error:
-        _refuse_false_quote(words, keyword, line)
+        _reject_typographic_quote(words, keyword, line)
         start, end = (error.start, error.end) if error.start >= 0 else (words[0].start, words[0].end)
         raise LanguageError(keyword, str(error), line, start, end, syntax=True) from None
 
 
 def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -> None:
-    terminal = terminals.classify(word.text, following, parser.choices())
+    terminal = grammar_terminals.classify(word.text, following, parser.choices())
     if terminal is not None:
         try:
             parser.feed(Token(terminal.name, word.text, word.start, word.end))
             return
         except UnexpectedWord:
             pass
-    message = f"'{word.text}' cannot stand here{_why_not(word.text, parser.accepts())}"
+    message = f"'{word.text}' is not allowed here{_syntax_hint(word.text, parser.accepts())}"
     raise LanguageError(keyword, message, line, word.start, word.end, syntax=True)
 
 
-def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
-    """Manuals write `<instance number>` for what is to be filled in. What follows such a word is not the fault."""
+def _reject_placeholder(words: list[Word], keyword: str, line: str) -> None:
+    """Raise a syntax error if the line contains a placeholder from an example, such as `<instance number>`.
+
+    Without this check, the error would point to the word after the placeholder.
+    """
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
-            message = f"'{word.text}' begins a place that is to be filled in: put a real value there"
+            message = f"'{word.text}' starts a placeholder: replace it with a real value"
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 
-def _refuse_false_quote(words: list[Word], keyword: str, line: str) -> None:
-    """A value with blanks falls apart between such signs. What follows is not the fault."""
+def _reject_typographic_quote(words: list[Word], keyword: str, line: str) -> None:
+    """Raise a syntax error if the line contains an opening typographic (curly) quote.
+
+    Without this check, the error would point to a later word that failed to parse because of the quote.
+    """
     for word in words:
         value = word.text.partition("=")[2]
-        if not word.quoted and (sign := false_quote(value)) and not false_quote(value.removeprefix(sign)):
-            message = f'{sign} is no quotation mark here: write "'
+        if not word.quoted and (sign := typographic_quote(value)) and not typographic_quote(value.removeprefix(sign)):
+            message = f'{sign} is not a valid quotation mark: use "'
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 
-def _why_not(word: str, accepted: list[str]) -> str:
+def _syntax_hint(word: str, accepted: list[str]) -> str:
     if word.startswith("#"):
-        return ": a remark needs a line of its own"
-    if begins_other_remark(word):
-        return ": a remark begins with #, and needs a line of its own"
+        return ": a comment must be on its own line"
+    if starts_foreign_comment(word):
+        return ": a comment must start with # and be on its own line"
     if word.startswith("="):
         return ": write NAME=VALUE without spaces"
-    why = f": expected {_listed(expected)}" if (expected := terminals.labels(accepted)) else ""
-    why = why or (": the line was complete before it" if END in accepted else "")
-    return why + did_you_mean(word, terminals.literals(accepted))
+    why = f": expected {_listed(expected)}" if (expected := grammar_terminals.labels(accepted)) else ""
+    why = why or (": expected the end of the line" if END in accepted else "")
+    return why + did_you_mean(word, grammar_terminals.literals(accepted))
 
 
 def _listed(names: list[str], limit: int = 6) -> str:
@@ -142,11 +148,11 @@ def _raw_xml(words: list[Word], line: str) -> RawXml:
 
 
 def expectation(words: list[Word]) -> Expectation | None:
-    """What may follow these words (the keyword first); None where the words before are no valid beginning."""
+    """Return the terminals that may follow a partial line, or None if the line is already invalid."""
     if not words:
         return None
     head = words[0].text.lower()
-    keyword = OTHER_WORDS.get(head, head)
+    keyword = KEYWORD_ALIASES.get(head, head)
     if keyword not in KEYWORDS:
         return None
     parser = Parser(_tables(), keyword)

@@ -1,4 +1,4 @@
-"""What the cluster would do if a node were lost now, and what of that nobody wants."""
+"""Predict how the cluster would react to a node failure, and identify harmful consequences."""
 
 from __future__ import annotations
 
@@ -7,38 +7,38 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from cib.catalogue.runners import is_of_pacekeeper
-from manage.simulation.document import read_document
-from manage.simulation.injection import inject
-from manage.simulation.modifications import FAILING, Injections, NodeModified, ResultInjected
-from manage.simulation.plans import plan
-from manage.simulation.summary import ResourceChange, TransitionSummary, summarize
-from pengine.local_zone import zone_here
-from pengine.run.working import Cluster
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from manage.simulation.event_injection import inject
+from manage.simulation.injected_events import FAILING, Injections, NodeModified, ResultInjected
+from manage.simulation.input_cib import read_document
+from manage.simulation.transition_steps import plan
+from manage.simulation.transition_summary import ResourceChange, TransitionSummary, summarize
+from pengine.local_timezone import process_zone
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 
 
 class Loss(Struct, frozen=True):
-    """The consequences."""
+    """The predicted consequences of losing a node."""
 
     plans: list[str]
-    """What is done to resources: `move db from n1 to n2`."""
+    """The planned resource actions, such as `move db from n1 to n2`."""
     unwanted: list[str]
-    """What speaks against it."""
+    """Harmful consequences, such as loss of quorum or resources that stay stopped."""
 
 
 def loss_of(data: bytes, node: str) -> Loss:
-    """What follows when a node is lost; `data` is the CIB. Raises Failure where it is unusable."""
+    """Simulate the loss of a node in the CIB `data`. Raises Failure if the CIB is invalid."""
     root, _ = read_document("the configuration", data)
     as_run = is_of_pacekeeper(root)
 
     def cluster() -> Cluster:
-        return read_cluster(unpack_element(root, zone_here(), as_run=as_run), int(time.time()), sanitized=True)
+        return read_cluster(unpack_element(root, process_zone(), as_run=as_run), int(time.time()), sanitized=True)
 
     before = cluster()
-    lost = losing(before, node)
+    lost = node_loss_injections(before, node)
     inject(root, before, lost)
     after = cluster()
     decide(after)
@@ -47,19 +47,19 @@ def loss_of(data: bytes, node: str) -> Loss:
     return Loss([plan(change) for change in changes], list(_unwanted(summary, changes, node, quorate=not lost.quorum)))
 
 
-def losing(cluster: Cluster, node: str) -> Injections:
-    """What says that a node is lost, and with it the quorum where the others are too few."""
+def node_loss_injections(cluster: Cluster, node: str) -> Injections:
+    """Return the events to inject into a CIB to simulate a node's failure, including any resulting loss of quorum."""
     lost = Injections()
     found = cluster.node_by_name.get(node.lower())
     if found is not None and (connection := found.connection) is not None:
-        # It has no vote, and is lost by the failure of its connection.
+        # A remote node has no vote. Simulate its loss as a failure of its connection.
         holders = connection.found.running_on
         lost.results += (ResultInjected(f"{connection.id}_monitor_30000@{each.name}=1") for each in holders)
         return lost
     lost.nodes.append(NodeModified(FAILING, node))
     members = [each for each in cluster.nodes if not each.is_remote_kind]
     others = [each for each in members if each.online and each.name.lower() != node.lower()]
-    # Two nodes go by fencing alone.
+    # A two-node cluster keeps quorum and relies on fencing.
     if len(members) > 2 and 2 * len(others) <= len(members):
         lost.quorum = "false"
     return lost
@@ -76,9 +76,9 @@ def _unwanted(summary: TransitionSummary, changes: list[ResourceChange], node: s
     promoted = {_base(change) for change in changes if change.new_role == "Promoted" and change.destination}
     for change in changes:
         if change.blocked:
-            yield f"{change.resource} would be left as it is: {change.reason or 'nothing can be done with it'}"
+            yield f"{change.resource} would be blocked: {change.reason or 'the required actions cannot run'}"
         elif change.change == "Stop" and ":" not in change.resource:
-            yield f"{change.resource} would be stopped and run nowhere" + (
+            yield f"{change.resource} would be stopped and would not fail over" + (
                 f" ({change.reason})" if change.reason else ""
             )
         elif change.change in ("Stop", "Demote") and change.old_role == "Promoted" and _base(change) not in promoted:

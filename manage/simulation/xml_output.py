@@ -1,16 +1,13 @@
-"""The answer of `crm_simulate` as XML, with the elements of Pacemaker's api/crm_simulate schema."""
+"""The XML output of `crm_simulate`, following Pacemaker's api/crm_simulate schema."""
 
 from __future__ import annotations
 
 from cib.values.scalars import format_score
-from manage.ground.envelope import XmlTag
-from manage.simulation.details import Details
-from manage.simulation.modifications import Injections, Modification, NodeModified, ResultInjected, TicketModified
-from manage.simulation.summary import ResourceChange, TransitionSummary
+from manage.common.xml_result import XmlTag
+from manage.simulation.attributes_and_failures import Details
+from manage.simulation.injected_events import Injections, Modification, NodeModified, ResultInjected, TicketModified
+from manage.simulation.transition_summary import ResourceChange, TransitionSummary
 from manage.status.model import ClusterStatus
-from pengine.run.printed_text import FreeCapacity, Use
-from pengine.run.score_rows import lines_of
-from pengine.run.working import Cluster
 from pengine.simulation.events import (
     AttributeWritten,
     ClusterActionDone,
@@ -19,29 +16,32 @@ from pengine.simulation.events import (
     PseudoActionDone,
     ResourceActionDone,
 )
+from pengine.working_set.cluster_model import Cluster
+from pengine.working_set.score_snapshots import lines_of
+from pengine.working_set.simulation_output import CapacityUse, FreeCapacity
 
 
 class XmlWriter:
-    """Puts the parts of an answer into the envelope."""
+    """Builds the XML output of `crm_simulate` section by section."""
 
     def __init__(self, root: XmlTag) -> None:
         self._root = root
 
     def clock(self, line: str) -> None:
-        """Nothing: the time is told as text only."""
+        """Do nothing, because the simulated time appears only in text output."""
 
     def current_status(self, status: ClusterStatus, details: Details | None) -> None:
-        """Add the status before anything is done."""
+        """Add the cluster status before the transition."""
         assert details is not None
         details.add_to(self._root.add("cluster_status"))
 
     def revised_status(self, status: ClusterStatus, details: Details | None) -> None:
-        """Add the status afterwards."""
+        """Add the cluster status after the transition."""
         assert details is not None
         details.add_to(self._root.add("revised_cluster_status"))
 
     def modifications(self, injections: Injections, done: list[Modification]) -> None:
-        """Add what was put in."""
+        """Add the list of injected events."""
         tag = self._root.add("modifications", quorum=injections.quorum or None, watchdog=injections.watchdog or None)
         for item in done:
             if isinstance(item, NodeModified):
@@ -54,20 +54,20 @@ class XmlWriter:
                 _attribute(tag, item)
 
     def scores(self, cluster: Cluster, *, scores: bool, utilization: bool) -> None:
-        """Add what the nodes got for each resource, and what they can hold."""
+        """Add allocation scores and utilization."""
         parts = [name for name, shown in (("allocations", scores), ("utilizations", utilization)) if shown]
         tag = self._root.add("_".join(parts))
         position = 0
-        for before, told in [*cluster.printed_texts, (len(cluster.score_rows), None)]:
+        for before, entry in [*cluster.printed_texts, (len(cluster.score_rows), None)]:
             if scores:
                 for line in lines_of(cluster.score_rows[position:before], cluster.nodes):
                     _score(tag, *line)
             position = before
-            if utilization and isinstance(told, FreeCapacity | Use):
-                _amounts(tag, told)
+            if utilization and isinstance(entry, FreeCapacity | CapacityUse):
+                _amounts(tag, entry)
 
     def summary(self, summary: TransitionSummary) -> None:
-        """Add what is to be done."""
+        """Add the transition summary."""
         tag = self._root.add("actions")
         for node in summary.nodes:
             if node.reason:
@@ -76,7 +76,7 @@ class XmlWriter:
             _resource_change(tag, change)
 
     def transition(self, events: list[Event]) -> None:
-        """Add what was done, step by step."""
+        """Add the actions of the simulated transition."""
         tag = self._root.add("transition")
         for event in events:
             if isinstance(event, PseudoActionDone):
@@ -92,7 +92,7 @@ class XmlWriter:
                 _attribute(tag, event)
 
     def timings(self, timings: list[tuple[str, float]]) -> None:
-        """Add how long each file took, in seconds."""
+        """Add the scheduler's run time for each profiled file."""
         tag = self._root.add("timings")
         for name, seconds in timings:
             tag.add("timing", file=name, duration=f"{seconds:f}")
@@ -109,13 +109,13 @@ def _score(tag: XmlTag, function: str, resource: str, node: str | None, score: i
         tag.add("node_weight", function=function, node=node, score=format_score(score), id=resource)
 
 
-def _amounts(tag: XmlTag, told: FreeCapacity | Use) -> None:
-    if isinstance(told, FreeCapacity):
-        below = tag.add("capacity", node=told.node, comment=told.comment)
+def _amounts(tag: XmlTag, entry: FreeCapacity | CapacityUse) -> None:
+    if isinstance(entry, FreeCapacity):
+        below = tag.add("capacity", node=entry.node, comment=entry.comment)
     else:
-        below = tag.add("utilization", resource=told.resource, node=told.node, function="pcmk__assign_resource")
-    for name, value in sorted(told.amounts.items()):
-        # What is no name in XML, because it begins with a digit or so, gets a mark in front.
+        below = tag.add("utilization", resource=entry.resource, node=entry.node, function="pcmk__assign_resource")
+    for name, value in sorted(entry.amounts.items()):
+        # Prefix an underscore if the name does not start with a letter, to make it a valid XML name.
         below.add(name if name[:1].isalpha() else f"_{name}", str(value))
 
 

@@ -1,11 +1,11 @@
-"""What has failed, how much that counts, and when it is forgotten."""
+"""Lists resource failures with their fail counts and expiry times."""
 
 from __future__ import annotations
 
 from msgspec import Struct
 
-from manage.ground.durations import in_words
-from manage.ground.remedy import Remedy, advise
+from manage.common.durations import human_duration
+from manage.common.suggested_fix import Remedy, advise
 from manage.status.model import ClusterStatus, FailureView
 from manage.status.operation_text import failure_line
 
@@ -13,46 +13,66 @@ _INFINITY = 1_000_000
 
 
 class FailureCount(Struct, frozen=True):
-    """How often a resource failed on a node, and what that leads to. Times are seconds since the epoch."""
+    """The fail count of a resource on one node, with its migration threshold and expiry time.
+
+    Times are in seconds since the epoch.
+    """
 
     resource: str
     node: str
     count: int
-    """1000000: so badly that it may not run there."""
+    """The number of failures. 1000000 (INFINITY) bans the resource from the node."""
     limit: int
-    """After so many failures it is kept away from there; 0: never."""
+    """The migration threshold, or 0 if there is none."""
     last: int
-    """0: not known."""
+    """The time of the last failure, or 0 if it is unknown."""
     forgotten: int
-    """When they count no more; 0: not by themselves."""
+    """The time at which the failures expire, or 0 if they never do."""
     failures: tuple[FailureView, ...]
-    """The failed operations that are still known."""
+    """The failed operations that are still in the operation history."""
 
     @property
     def remedy(self) -> Remedy:
-        """What lets them be forgotten at once."""
+        """The advice for clearing the failures."""
         return advise("After fixing the cause, clear the failure", "crm resource cleanup", self.resource)
 
     def line(self, now: int) -> str:
-        """For people."""
-        count = "so badly that it may not run there" if self.count >= _INFINITY else _times(self.count)
+        """Return a one-line description of the fail count and its effects."""
+        count = "and cannot run on this node (fail count INFINITY)" if self.count >= _INFINITY else _times(self.count)
         text = f"{self.resource} on {self.node}: failed {count}"
         if self.last:
-            text += f", last {in_words(max(0, now - self.last))} ago"
+            text += f", most recently {human_duration(max(0, now - self.last))} ago"
         if 0 < self.limit < _INFINITY:
             text += (
-                f"; it is kept away from there after {_times(self.limit)}"
+                f"; it will be banned from this node after failing {_times(self.limit)}"
                 if self.count < self.limit
-                else f"; it is kept away from there (migration-threshold {self.limit})"
+                else f"; it is banned from this node (migration-threshold {self.limit})"
             )
         if not self.forgotten:
             return self.remedy.after(text)
         left = self.forgotten - now
-        return f"{text}; forgotten in {in_words(left)}" if left > 0 else f"{text}; counts no more"
+        return (
+            (f"{text}; the fail count expires in {human_duration(left)}")
+            if left > 0
+            else f"{text}; the fail count has expired"
+        )
+
+
+class Failures(Struct, frozen=True):
+    """Failed operations and fail counts."""
+
+    failures: list[FailureView]
+    fail_counts: list[FailureCount]
+
+
+def failures_of(status: ClusterStatus, primitives: frozenset[str] | None = None) -> Failures:
+    """Return the failures as a JSON document, limited to the IDs in `primitives` if given."""
+    failed = [each for each in status.failures if _is_selected(each.resource, primitives)]
+    return Failures(failed, failure_counts(status, primitives))
 
 
 def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = None) -> list[FailureCount]:
-    """Each resource with its failures on each node. `primitives`: the ids of those that are asked for; None: all."""
+    """Return the fail count of each resource on each node, limited to the IDs in `primitives` if given."""
     return [
         FailureCount(
             history.resource,
@@ -61,23 +81,26 @@ def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = No
             history.threshold,
             history.last_failure,
             history.last_failure + history.timeout_ms // 1000 if history.timeout_ms and history.last_failure else 0,
-            tuple(_of(status, history.resource, node.name)),
+            tuple(_failures_on_node(status, history.resource, node.name)),
         )
         for node, histories in status.history
         for history in histories
-        if history.fail_count > 0 and _is_meant(history.resource, primitives)
+        if history.fail_count > 0 and _is_selected(history.resource, primitives)
     ]
 
 
 def failure_lines(status: ClusterStatus, now: int, primitives: frozenset[str] | None = None) -> list[str]:
-    """The counts with their operations, then the failed operations that count no more. `primitives`: as above."""
+    """Return the output lines of `crm resource failures`, optionally only for the resource IDs in `primitives`.
+
+    Each fail count is followed by the failed operations that contributed to it. Other failed operations come last.
+    """
     counts = failure_counts(status, primitives)
     lines = []
     for each in counts:
         lines += [each.line(now), *(f"  {line}" for one in each.failures for line in _with_output(one))]
     told = {(each.resource, each.node) for each in counts}
     for one in status.failures:
-        if (one.resource, one.node) not in told and _is_meant(one.resource, primitives):
+        if (one.resource, one.node) not in told and _is_selected(one.resource, primitives):
             lines += _with_output(one)
     return lines
 
@@ -90,9 +113,9 @@ def _times(count: int) -> str:
     return "once" if count == 1 else f"{count} times"
 
 
-def _is_meant(name: str, primitives: frozenset[str] | None) -> bool:
+def _is_selected(name: str, primitives: frozenset[str] | None) -> bool:
     return primitives is None or name.partition(":")[0] in primitives
 
 
-def _of(status: ClusterStatus, resource: str, node: str) -> list[FailureView]:
+def _failures_on_node(status: ClusterStatus, resource: str, node: str) -> list[FailureView]:
     return [failure for failure in status.failures if (failure.resource, failure.node) == (resource, node)]

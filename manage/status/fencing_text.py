@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from manage.status.blocks import Block, Item, when
+from manage.status.display_options import ShowOptions
 from manage.status.fencing_attempts import Attempts, failed_attempts
 from manage.status.model import ClusterStatus, FencingView
-from manage.status.options import ShowOptions
+from manage.status.text_layout import Block, Item, format_timestamp
 from stonith.messages import FencingState
 
 
 def fencing_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Fencing actions."""
+    """Return the fencing sections of the text status."""
     records = [record for record in status.fencing if options.shows(_section_of(record.state))]
     if options.shows("fencing-succeeded"):
         return [Block("Fencing History", [Item(fencing_line(record)) for record in records])]
@@ -27,15 +27,15 @@ def _section_of(state: FencingState) -> str:
 
 
 def _attempts_line(attempts: Attempts) -> str:
-    """All attempts at a node as one sentence, that of the last one."""
+    """Describe the last failed attempt to fence a node, with the number of attempts."""
     times = len(attempts.failed)
-    since = f" ({times} times since '{when(attempts.failed[-1].when)}')" if times > 1 else ""
+    since = f" ({times} times since '{format_timestamp(attempts.failed[-1].when)}')" if times > 1 else ""
     overcome = " (a later attempt succeeded)" if attempts.overcome else ""
     return f"{fencing_line(attempts.newest)}{since}{overcome}"
 
 
 def fencing_line(record: FencingView) -> str:
-    """A fencing action as a sentence."""
+    """Describe a fencing action in one line."""
     verb = {"off": "turning off", "on": "turning on"}.get(record.action, record.action)
     origin = f"client={record.client}, origin={record.origin}"
     if not record.state.is_over:
@@ -44,4 +44,4 @@ def fencing_line(record: FencingView) -> str:
     reason = f" ({record.reason})" if record.reason else ""
     by = f"delegate={record.executed_by}, " if record.executed_by else ""
     done = "completed" if record.state.succeeded else record.state.value
-    return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{when(record.when)}'"
+    return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{format_timestamp(record.when)}'"

@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from cib.values.reports import Report
+from cib.values.validation_reports import Report
 from manage.actions.move_constraints import MoveConstraint
-from manage.ground.remedy import Remedy, advise
-from manage.simulation.standstill import PLANNED, Standstill
-from manage.status.checks import by_severity
+from manage.common.suggested_fix import Remedy, advise
+from manage.simulation.inactive_resources import PLANNED, InactiveReason
 from manage.status.fencing_attempts import Attempts, failed_attempts
-from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.health_check_results import by_severity
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
-from manage.status.node_findings import (
+from manage.status.node_health_checks import (
     SET_UP_FENCING,
     SHOW_MEMBERSHIP,
     about_fenced_nodes,
@@ -26,20 +26,25 @@ from manage.status.node_findings import (
     about_quorum,
     cut_off_nodes,
 )
-from manage.status.not_running import Idle, idle_resources, listed
-from manage.status.notice_findings import about_notices
-from manage.status.resource_findings import about_failures, about_monitors, about_resources
-from manage.status.service_findings import about_services, about_troubled, without_what_moves
+from manage.status.notice_health_checks import about_notices
+from manage.status.resource_health_checks import (
+    about_failures,
+    about_monitors,
+    about_resources,
+    about_tolerated_failures,
+)
+from manage.status.service_health_checks import about_services, about_troubled, exclude_recovering
+from manage.status.stopped_resources import StoppedResources, listed, stopped_by_cause
 
-ALL_RUN, FENCED = "every resource that should run does", "lost nodes are fenced"
+ALL_RUN, FENCED = "all enabled resources are running", "fencing is enabled"
 _PASSED = {
-    "nodes": "all nodes are there and can run resources",
+    "nodes": "all nodes are online and can run resources",
     "quorum": "the partition has quorum",
     "resources": ALL_RUN,
-    "failures": "nothing has failed",
+    "failures": "no operations have failed",
     "fencing": FENCED,
     "configuration": "the configuration is valid",
-    "constraints": "no constraint is left of a move",
+    "constraints": "no constraints are left over from a move or ban",
     "monitors": "every active resource has a monitor",
 }
 
@@ -48,23 +53,25 @@ def findings(
     status: ClusterStatus,
     reports: list[Report],
     leftovers: list[MoveConstraint],
-    why: Mapping[str, Standstill] | None = None,
+    why: Mapping[str, InactiveReason] | None = None,
     live: Sequence[Finding] = (),
     unmonitored: Collection[str] = (),
     disabled_monitors: Collection[str] = (),
     fencing_option: str = "stonith-enabled",
 ) -> list[Finding]:
-    """Return all findings, the most severe first, including one for each check that passed.
+    """Run the health checks and return all findings, the most severe first. A check that passes also produces a
+    finding.
 
-    `reports` are the problems of the configuration, `why` explains the resources in `names_to_explain`, `live` holds
-    the results of the checks that query the nodes, and `unmonitored` names the primitives without an enabled
-    monitor. Those in `disabled_monitors` have a disabled one. `fencing_option` is the name under which the
-    configuration enables or disables fencing.
+    `reports` lists the problems found in the configuration. `why` maps each unexpectedly stopped or blocked resource to
+    the reason. `live` holds the results of the checks that query the nodes.
+
+    `unmonitored` names the primitives without an enabled monitor, and `disabled_monitors` those whose monitor is
+    disabled. `fencing_option` is the name that this configuration uses for the `stonith-enabled` option.
     """
     if not status.is_known:
         return _without_dc(status, reports, live)
     attempts, cut_off = _open_attempts(status), cut_off_nodes(status)
-    idle, others = _merge_reports(status, without_what_moves(status, idle_resources(status, why or {})), reports)
+    idle, others = _merge_reports(status, exclude_recovering(status, stopped_by_cause(status, why or {})), reports)
     has_no_device = any(each.kind == "no-fence-device" for each in idle)
     found = [
         *about_nodes(status, attempts, {*cut_off, *_refused(live)}),
@@ -79,7 +86,7 @@ def findings(
     ]
     found += list(about_troubled(status, found))
     found += list(about_notices(status, idle, found))
-    found += [*about_monitors(status, unmonitored, disabled_monitors), *live]
+    found += [*about_tolerated_failures(status), *about_monitors(status, unmonitored, disabled_monitors), *live]
     is_unchecked = any(each.code == "live.not-run" for each in live)
     in_maintenance = status.summary.maintenance_mode
     inconclusive = {
@@ -93,13 +100,17 @@ def findings(
     return by_severity([*_passed(status, found, inconclusive), *found])
 
 
-def findings_at_a_glance(status: ClusterStatus, reason: str, live: Sequence[Finding] = ()) -> list[Finding]:
-    """Return the findings that need no configuration. `reason` explains why the other checks were not run."""
+def findings_from_status(status: ClusterStatus, reason: str, live: Sequence[Finding] = ()) -> list[Finding]:
+    """Run only the health checks that do not need the configuration, and return their findings.
+
+    `reason` explains why the other checks were not run.
+    """
     attempts, cut_off = _open_attempts(status), cut_off_nodes(status)
     found = [
         *about_nodes(status, attempts, {*cut_off, *_refused(live)}),
         *about_quorum(status, [], cut_off),
         *about_services(status, [], is_fencing_stuck=_is_fencing_stuck(status, attempts)),
+        *about_tolerated_failures(status),
         *about_fenced_nodes(status),
         *(
             Finding.of(RISK, "failures.troubled", f"{each.name} {each.text}", each.cause, resources=(each.name,))
@@ -112,8 +123,11 @@ def findings_at_a_glance(status: ClusterStatus, reason: str, live: Sequence[Find
 
 
 def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Finding]) -> list[Finding]:
-    """Return the findings while the states of nodes and resources are unknown."""
-    cause = "nothing is decided, and what runs is not known yet"
+    """Return the health findings for a cluster that has no DC.
+
+    Without a DC, the states of nodes and resources are unknown.
+    """
+    cause = "the cluster cannot manage resources, and their state is unknown"
     found = [
         Finding.of(WRONG, "quorum.no-dc", "there is no DC", cause, remedy=SHOW_MEMBERSHIP),
         *map(_about_report, reports),
@@ -123,7 +137,10 @@ def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Fin
 
 
 def _passed(status: ClusterStatus, found: list[Finding], inconclusive: Mapping[str, bool]) -> Iterator[Finding]:
-    """Yield a finding for each check that reported nothing and is not `inconclusive` because of another problem."""
+    """Yield a "passed" finding for each health check that found no problem.
+
+    The checks listed in `inconclusive` are skipped, because another problem prevented a reliable result.
+    """
     reporting = {each.check for each in found if each.level != WELL}
     for check, text in _PASSED.items():
         if check in reporting or inconclusive.get(check):
@@ -131,7 +148,7 @@ def _passed(status: ClusterStatus, found: list[Finding], inconclusive: Mapping[s
         if check != "resources":
             yield Finding.of(WELL, f"{check}.ok", text)
         elif "monitors" in reporting:
-            yield Finding.of(WELL, "resources.ok", "every resource that should run was started")
+            yield Finding.of(WELL, "resources.ok", "all enabled resources were started")
         else:
             seen_at = min((each.well_at for each in status.services if each.well_at), default=0)
             yield replace(Finding.of(WELL, "resources.ok", text), well_at=seen_at)
@@ -175,13 +192,18 @@ def _about_leftover(leftover: MoveConstraint) -> Finding:
     return replace(finding, text=leftover.text)
 
 
-def _merge_reports(status: ClusterStatus, idle: list[Idle], reports: list[Report]) -> tuple[list[Idle], list[Report]]:
-    """Return the idle resources, merged with the reports that explain them, and the remaining reports.
+def _merge_reports(
+    status: ClusterStatus, idle: list[StoppedResources], reports: list[Report]
+) -> tuple[list[StoppedResources], list[Report]]:
+    """Attach configuration problems to the stopped resources that they explain, so that no problem is reported twice.
 
-    Resources in an ordering loop appear as planned, because the scheduler tries to start them in every transition.
+    Return the updated list of stopped resources and the remaining problems from `reports`.
+
+    Resources in an ordering loop get the loop as their cause. Otherwise they would appear to be about to start, because
+    the scheduler plans their start in every transition.
     """
     merged: list[Report] = []
-    found: list[Idle] = []
+    found: list[StoppedResources] = []
     for each in idle:
         names = _with_parents(status, each)
         causes = [report for report in reports if _explains(report, names, each)]
@@ -190,18 +212,18 @@ def _merge_reports(status: ClusterStatus, idle: list[Idle], reports: list[Report
             found.append(each)
         elif loop not in merged:
             stuck = [name for one in idle if _explains(loop, _with_parents(status, one), one) for name in one.names]
-            summary = f"{listed(stuck)} {'run' if len(stuck) > 1 else 'runs'} nowhere"
+            summary = f"{listed(stuck)} {'are' if len(stuck) > 1 else 'is'} not running"
             found.append(replace(each, names=tuple(stuck), summary=summary, cause=loop.text, remedy=_advice_for(loop)))
         merged += causes
     return found, [report for report in reports if report not in merged]
 
 
-def _explains(report: Report, names: frozenset[str], idle: Idle) -> bool:
+def _explains(report: Report, names: frozenset[str], idle: StoppedResources) -> bool:
     if report.code == "constraint.nowhere":
         return report.id in names
     return report.code == "constraint.loop" and idle.kind == PLANNED and not names.isdisjoint(report.resources)
 
 
-def _with_parents(status: ClusterStatus, idle: Idle) -> frozenset[str]:
+def _with_parents(status: ClusterStatus, idle: StoppedResources) -> frozenset[str]:
     parents = {top.id for top in status.resources if any(each.id in idle.names for each in top.primitives())}
     return frozenset(idle.names) | parents

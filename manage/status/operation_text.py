@@ -1,18 +1,18 @@
-"""What was done with resources, and what failed, as text in the layout of crm_mon."""
+"""Renders the operation history and the failed operations as text, in the layout of crm_mon."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
 from cib.values.scalars import readable_interval
-from manage.status.blocks import Block, Item, when
+from manage.status.display_options import ShowOptions, shown_history, shown_node
 from manage.status.model import ClusterStatus, FailureView, HistoryView, OperationView
 from manage.status.node_text import node_name
-from manage.status.options import ShowOptions, shown_history, shown_node
+from manage.status.text_layout import Block, Item, format_timestamp
 
 
 def history_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """The history of operations, or of failures only."""
+    """Return the Operations section, or the Migration Summary if only fail counts are requested."""
     operations = options.shows("operations")
     if not operations and not options.shows("failcounts"):
         return []
@@ -46,7 +46,7 @@ def _history_item(history: HistoryView, operations: bool, options: ShowOptions) 
             count = "INFINITY" if history.fail_count >= 1_000_000 else history.fail_count
             text += f" fail-count={count}"
         if history.last_failure > 0:
-            text += f" last-failure='{when(history.last_failure)}'"
+            text += f" last-failure='{format_timestamp(history.last_failure)}'"
     if not operations:
         return Item(text)
     return Item(f"{text}:", [Item(_operation_line(operation, options)) for operation in history.operations])
@@ -59,7 +59,7 @@ def _operation_line(operation: OperationView, options: ShowOptions) -> str:
     if options.timing:
         text += ":" if not operation.interval_ms else ""
         if operation.last_change:
-            text += f' last-rc-change="{when(operation.last_change)}"'
+            text += f' last-rc-change="{format_timestamp(operation.last_change)}"'
         if operation.exec_ms is not None:
             text += f' exec-time="{operation.exec_ms}ms"'
         if operation.queue_ms is not None:
@@ -69,7 +69,7 @@ def _operation_line(operation: OperationView, options: ShowOptions) -> str:
 
 
 def failure_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Failed operations."""
+    """Return the Failed Resource Actions section."""
     if not options.shows("failures"):
         return []
     line: Callable[[FailureView], str] = failure_detail if options.detail else failure_line
@@ -84,7 +84,7 @@ def failure_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
 
 
 def failure_line(failure: FailureView) -> str:
-    """A failed operation as a sentence."""
+    """Describe a failed operation in one line."""
     interval = f"{readable_interval(failure.interval_ms)}-interval " if failure.interval_ms else ""
     task = "probe" if failure.task == "monitor" and not failure.interval_ms else failure.task
     text = f"{failure.resource} {interval}{task} on {failure.node}"
@@ -95,16 +95,16 @@ def failure_line(failure: FailureView) -> str:
         text += f" could not be executed ({failure.status}"
         text += f": {failure.reason})" if failure.reason else ")"
     if failure.last_change:
-        text += f" at {when(failure.last_change)}"
+        text += f" at {format_timestamp(failure.last_change)}"
     if failure.exec_ms:
         text += f" after {readable_interval(failure.exec_ms)}"
     return text
 
 
 def failure_detail(failure: FailureView) -> str:
-    """A failed operation with everything that is known of it."""
+    """Describe a failed operation in the detailed format of crm_mon."""
     reason = f", exitreason='{failure.reason}'" if failure.reason else ""
-    changed = f", last-rc-change='{when(failure.last_change)}'" if failure.last_change else ""
+    changed = f", last-rc-change='{format_timestamp(failure.last_change)}'" if failure.last_change else ""
     times = f", queued={failure.queue_ms or 0}ms, exec={failure.exec_ms or 0}ms" if failure.last_change else ""
     return (
         f"{failure.key} on {failure.node} '{failure.rc_text}' ({failure.rc}): call={failure.call}, "

@@ -1,4 +1,4 @@
-"""Computes a status from a CIB: the policy engine reads it, this turns its working data into views."""
+"""Builds the status model from the scheduler's interpretation of a CIB."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cib.catalogue.runners import is_of_pacekeeper
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from cib.values.element import Element
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import MINUS_INFINITY, add_scores, interval_ms_or, leading_integer, score_or
-from ipc.digits import is_number
-from ipc.on_demand import on_demand
+from cib.values.xml_element_interface import Element
+from ipc.lazy_import import on_demand
+from ipc.text.integer_parsing import is_number
 from manage.status.model import (
     UNKNOWN,
     AttributeView,
@@ -27,32 +27,33 @@ from manage.status.model import (
     HistoryView,
     NodeView,
     OperationView,
+    PendingOperationView,
     ResourceView,
     StatusSummary,
     TicketView,
-    UnderWayView,
 )
-from manage.status.notable import notable_histories
-from manage.status.result_words import rc_text, status_text
+from manage.status.operation_history_filter import notable_histories
+from manage.status.result_codes import rc_text, status_text
+from manage.status.tolerated_failures import tolerating_monitors
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
+from pengine.document.cluster_state import ClusterState, HistoryEntry, ResourceHistory
 from pengine.document.constraints import LocationDefinition
-from pengine.document.name_values import evaluate
-from pengine.document.state import ClusterState, HistoryEntry, ResourceHistory
-from pengine.local_zone import zone_here
+from pengine.document.nvset_evaluation import evaluate
+from pengine.local_timezone import process_zone
 from pengine.placement.locations import unpack_location
-from pengine.run.nodes import find_node, health_state, is_connecting
-from pengine.run.operations import find_action_operation, operation_meta
-from pengine.run.resources import parameters_on
-from pengine.run.working import Cluster, Node, Resource
 from pengine.status.cluster import read_cluster
-from pengine.status.history_order import sort_entries
+from pengine.status.operation_history_order import sort_entries
 from pengine.status.operation_result import PENDING
 from pengine.unpack import unpack
-from pengine.vocabulary import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.nodes import find_node, health_state, is_connecting
+from pengine.working_set.operation_settings import find_action_operation, operation_meta
+from pengine.working_set.resources import parameters_on
 
 if TYPE_CHECKING:
-    from pengine.explain import obstacles
+    from pengine.explain import ban_reasons
 else:
-    obstacles = on_demand("pengine.explain.obstacles")
+    ban_reasons = on_demand("pengine.explain.ban_reasons")
 
 _KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
 _DESCRIBED = ("primitive", "group", "clone", "bundle")
@@ -65,20 +66,21 @@ _PENDING_STATES = {
     "promote": "Promoting",
     "demote": "Demoting",
 }
-"""What a resource is doing, by the operation that has no result yet."""
+"""The state to display for each kind of pending operation."""
 _PINGING = ("ping", "pingd")
 _HIDDEN_ATTRIBUTES = ("fail-count-", "last-failure-", "shutdown", "terminate", "standby", "#")
 
 
 class StatusReader:
-    """One reading: keeps the views by the engine's own objects while it runs."""
+    """Converts the scheduler's objects to a `ClusterStatus`. Each instance is used once."""
 
     def __init__(
         self, root: Element, cluster: Cluster, now: int, told: Collection[tuple[str, str]] | None = None
     ) -> None:
-        """`cluster` is what the policy engine reads in the `cib` element `root`.
+        """Create a status reader for the CIB `root`. `cluster` is the scheduler's model of that CIB.
 
-        `told`: ids of nodes and resources whose histories are wanted; then bans are left out, too. None: everything.
+        To read a reduced status, pass a set of (node ID, resource ID) pairs as `told`. Only their operation histories
+        are then read, and bans are omitted.
         """
         self._now = now
         self._root = root
@@ -86,17 +88,17 @@ class StatusReader:
         self._cluster = cluster
         self._nodes: dict[int, NodeView] = {}
         self._views: dict[str, ResourceView] = {}
-        self._under_way: list[UnderWayView] = []
-        self._told = told
+        self._under_way: list[PendingOperationView] = []
+        self._wanted_histories = told
         self._error_lines: dict[tuple[str, str], tuple[str, ...]] = {}
-        """By node id and `CALL:TIME` of the failed operation."""
+        """The error output of failed operations, by node ID and `CALL:TIME`."""
         self._times = self._operation_times()
         self._descriptions = self._read_descriptions()
 
     def read(self) -> ClusterStatus:
-        """The whole status."""
+        """Return the cluster status."""
         cluster = self._cluster
-        for definition in self._state.constraints if self._told is None else ():
+        for definition in self._state.constraints if self._wanted_histories is None else ():
             if isinstance(definition, LocationDefinition):
                 unpack_location(cluster, definition)
         self._read_nodes()
@@ -158,7 +160,10 @@ class StatusReader:
         return dict(evaluate(self._state.options, self._cluster.context))
 
     def _count(self, resource: Resource, counts: list[int]) -> None:
-        """Instances, disabled and blocked ones; orphans that are not active do not count."""
+        """Add a resource's instances to the numbers of configured, disabled and blocked instances in `counts`.
+
+        Inactive orphans are not counted.
+        """
         if resource.children:
             for child in resource.children:
                 self._count(child, counts)
@@ -173,7 +178,7 @@ class StatusReader:
     def _read_nodes(self) -> None:
         cluster = self._cluster
         dc = find_node(cluster, self._state.attributes.get("dc-uuid"), None)
-        # Our members don't write it: every version has the same one. Pacemaker's do from 3.15.1 on.
+        # Pacekeeper does not write #feature-set, since all its versions share one. Pacemaker writes it from 3.15.1 on.
         feature_set = FEATURE_SET if is_of_pacekeeper(self._root) else "<3.15.1"
         recorded = {each.id for each in self._state.node_status if each.resources}
         for node in cluster.nodes:
@@ -224,7 +229,7 @@ class StatusReader:
         return [AttributeView(name, node.attributes[name], self._expected(pinging, name)) for name in shown]
 
     def _expected(self, pinging: list[Resource], name: str) -> int | None:
-        """For an attribute that a ping resource keeps: the value when every host answers."""
+        """Return the value of a ping resource's attribute when all hosts respond, or None for other attributes."""
         for resource in pinging:
             found = self._ping_expectation(resource, name)
             if found is not None:
@@ -279,7 +284,7 @@ class StatusReader:
         if resource.definition.bundle is not None:
             view.unique = resource.kind == BUNDLE and resource.settings.clone_node_max > 1
         if resource.not_run:
-            view.not_run, view.managed = obstacles.why_not_run(resource), False
+            view.not_run, view.managed = ban_reasons.why_not_run(resource), False
         if resource.kind == BUNDLE:
             view.children = self._replicas(resource, view)
         else:
@@ -295,7 +300,10 @@ class StatusReader:
 
     @cached_property
     def _banned_by_name(self) -> dict[str, list[str]]:
-        """By resource, the nodes that a location constraint without a rule or a role forbids."""
+        """The nodes from which each resource is unconditionally banned.
+
+        Constraints with a rule or a role are ignored.
+        """
         found: dict[str, list[str]] = {}
         for each in self._state.constraints:
             if not isinstance(each, LocationDefinition) or each.role:
@@ -323,7 +331,7 @@ class StatusReader:
         names = (resource.id, resource.history_id, _without_number(resource.id))
         for failure in self._cluster.failed_operations:
             entry = failure.entry
-            # Instances of an anonymous clone are interchangeable: what one found out holds for the others.
+            # The instances of an anonymous clone are interchangeable, so one probe result applies to all.
             known_as = failure.resource_id if resource.settings.unique else _without_number(failure.resource_id)
             if _cannot_run_there(entry) and known_as in names:
                 found.setdefault(failure.node.name, rc_text(entry.rc if entry.rc is not None else 193))
@@ -340,20 +348,24 @@ class StatusReader:
     # --- history
 
     def _operation_times(self) -> dict[tuple[str, str, str], tuple[int | None, int | None, str]]:
-        """By node id, resource and entry id: execution time, queue time, operation key. Collects error lines too."""
+        """Return the execution time, queue time and operation key of each entry in the operation history.
+
+        The result is keyed by (node ID, resource ID, entry ID). As a side effect, the operations' error output is
+        collected.
+        """
         found: dict[tuple[str, str, str], tuple[int | None, int | None, str]] = {}
-        told = None if self._told is None else {node for node, _ in self._told}
+        told = None if self._wanted_histories is None else {node for node, _ in self._wanted_histories}
         for state in self._root.iter("node_state"):
             if told is not None and state.get("id", "") not in told:
                 continue
             for resource in state.iter("lrm_resource"):
-                if not self._is_told(state.get("id", ""), resource.get("id", "")):
+                if not self._is_history_wanted(state.get("id", ""), resource.get("id", "")):
                     continue
                 for entry in resource.iter("lrm_rsc_op"):
                     key = (state.get("id", ""), resource.get("id", ""), entry.get("id", ""))
                     found[key] = (
-                        _took(entry.get("exec-time", "")),
-                        _took(entry.get("queue-time", "")),
+                        _parse_duration(entry.get("exec-time", "")),
+                        _parse_duration(entry.get("queue-time", "")),
                         entry.get("operation_key", ""),
                     )
                     if output := entry.get("error-output"):
@@ -362,8 +374,8 @@ class StatusReader:
                         )
         return found
 
-    def _is_told(self, node: str, history: str) -> bool:
-        return self._told is None or (node, history) in self._told
+    def _is_history_wanted(self, node: str, history: str) -> bool:
+        return self._wanted_histories is None or (node, history) in self._wanted_histories
 
     def _history(self) -> list[tuple[NodeView, list[HistoryView]]]:
         found: list[tuple[NodeView, list[HistoryView]]] = []
@@ -373,7 +385,7 @@ class StatusReader:
                 continue
             histories = [
                 view for r in status.resources
-                if self._is_told(node.id, r.id) and (view := self._resource_history(node, r)) is not None
+                if self._is_history_wanted(node.id, r.id) and (view := self._resource_history(node, r)) is not None
             ]  # fmt: skip
             found.append((self._nodes[node.index], histories))
         return found
@@ -387,6 +399,7 @@ class StatusReader:
         count, last = _failures_of(resource, node)
         timeout = resource.settings.failure_timeout_ms
         view = HistoryView(history.id, resource.removed, resource.settings.threshold, count, last, timeout_ms=timeout)
+        view.tolerating = tolerating_monitors(history.entries)
         for entry in sort_entries(history.entries):
             operation = self._operation(node, history, entry)
             if operation is not None:
@@ -397,18 +410,22 @@ class StatusReader:
 
     def _unfinished(
         self, node: Node, resource: Resource, history: ResourceHistory, entry: HistoryEntry
-    ) -> UnderWayView:
+    ) -> PendingOperationView:
         configured = find_action_operation(resource, entry.key, entry.task, entry.interval_ms)
         settings = operation_meta(self._cluster, resource, entry.task, entry.interval_ms, configured, node)
-        # What names a source and no target is an early stop or probe: no migration is known to be under way.
+        # An entry with a source but no target is an early stop or probe, not a known migration.
         other = entry.migrate_target if entry.task == "migrate_to" else entry.migrate_target and entry.migrate_source
         limit_ms = sum(leading_integer(settings.get(name)) or 0 for name in ("timeout", "start-delay"))
         since = entry.last_change or 0
-        return UnderWayView(node.name, history.id, entry.task, entry.interval_ms, since, limit_ms, other or "")
+        return PendingOperationView(node.name, history.id, entry.task, entry.interval_ms, since, limit_ms, other or "")
 
     @cached_property
     def _by_any_name(self) -> dict[str, Resource]:
-        """Primitives by all their names, the first of those that share one: a clone's history names no instance."""
+        """Index the primitives by ID, both with and without the clone instance number. If a name is shared, the first
+        wins.
+
+        The names without a number are needed because the operation history of an anonymous clone uses them.
+        """
         found: dict[str, Resource] = {}
         for resource in self._all_resources():
             if not resource.children:
@@ -471,10 +488,10 @@ class StatusReader:
             )
         return found
 
-    # --- the rest
+    # --- bans and tickets
 
     def _bans(self) -> list[BanView]:
-        """Newest constraint first; one with a rule goes by the rule's id, as people see it in Pacemaker."""
+        """Return the bans, newest first. As in Pacemaker, a constraint with a rule is shown under the rule's ID."""
         rules = {
             definition.id: definition.rule.id
             for definition in self._state.constraints
@@ -501,7 +518,10 @@ class StatusReader:
 
 
 def _cannot_run_there(entry: HistoryEntry) -> bool:
-    """Whether a probe only found that its agent cannot run on the node: shown at the resource, not as a failure."""
+    """Return whether a probe found that the agent cannot run on the node.
+
+    Such a result is shown next to the resource instead of in the list of failures.
+    """
     is_probe = entry.task == "monitor" and entry.interval_ms == 0
     return is_probe and (entry.rc in (_INVALID_PARAMETER, _NOT_INSTALLED) or entry.status == _STATUS_NOT_INSTALLED)
 
@@ -517,7 +537,7 @@ def _is_unwanted(node: Node) -> bool:
 
 
 def _target_role(resource: Resource) -> str:
-    """The target role that counts for the resource, its parents' included."""
+    """Return the resource's own target-role, or the one that it inherits from a parent."""
     current: Resource | None = resource
     while current is not None:
         value = current.meta.get("target-role", "")
@@ -533,7 +553,7 @@ def _without_number(identifier: str) -> str:
 
 
 def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
-    """Failures of a resource on a node and the time of the last, by the attributes `fail-count-ID#OPERATION`."""
+    """Return the total fail count of a resource on a node, and the time of the last failure."""
     names = {resource.history_id or resource.id}
     if not resource.settings.unique:
         names = {_without_number(name) for name in names}
@@ -548,7 +568,7 @@ def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
 
 
 def _split_key(key: str, resource: str, task: str, interval: int) -> tuple[str, str, int]:
-    """Resource, task and interval of an operation key such as `db_monitor_10000`."""
+    """Split an operation key such as `db_monitor_10000` into resource, task and interval."""
     head, _, number = key.rpartition("_")
     for known in ("migrate_from", "migrate_to", task):
         if head.endswith(f"_{known}") and is_number(number):
@@ -562,14 +582,15 @@ def _milliseconds(value: object) -> int:
     return interval_ms_or(str(value), 60_000)
 
 
-def _took(text: str) -> int | None:
+def _parse_duration(text: str) -> int | None:
     return int(text) if is_number(text) else None
 
 
 def read_status(data: Document | bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:
-    """The status that a document describes. Raises cib.errors.CibError.
+    """Compute the cluster status from a serialised CIB. Raises cib.errors.CibError.
 
-    That of a Pacekeeper cluster, or a copy of it, is read as that cluster does: what nothing runs there is left alone.
+    For a CIB from a Pacekeeper cluster, as opposed to a Pacemaker cluster, unsupported resources are shown as
+    unmanaged. This matches how the live cluster treats them.
     """
     at = int(time.time()) if now is None else now
     document = Document.of(data, source)
@@ -577,32 +598,37 @@ def read_status(data: Document | bytes, now: int | None = None, source: str = "t
 
 
 def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterStatus:
-    """The status that a document describes at a time (seconds since the epoch). Raises cib.errors.CibError.
+    """Compute the cluster status at the time `now`, in seconds since the epoch. Raises cib.errors.CibError.
 
-    For `as_run` see `pengine.document.state.ClusterState`.
+    If `as_run` is true, the CIB is interpreted as a running Pacekeeper cluster would interpret it. Otherwise
+    Pacemaker's results are reproduced.
     """
-    return status_in(document, unpack(document, zone_here(), as_run=as_run), now)
+    return status_in(document, unpack(document, process_zone(), as_run=as_run), now)
 
 
 def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatus:
-    """The same of a document whose `state` was read already."""
+    """Compute the cluster status from a CIB that has already been unpacked into `state`."""
     return StatusReader(document.root, read_cluster(state, now), now).read()
 
 
-def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
-    """What there is to be told at once of a document that the policy engine has read; it may decide afterwards.
+def quick_status(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
+    """Compute a cluster status quickly, by skipping most of the operation history.
 
-    Of the history it has what failed, what is under way, and what was done last: so many operations. In a large cluster
-    at rest the whole takes longer than all else. Bans, and on which nodes clones may run, are left out.
+    Reading the history is the slowest step in a large idle cluster. Only failed, pending and recent operations are
+    read, where `newest` is the number of recent ones. Bans and the allowed nodes of clones are omitted. The scheduler
+    can still be run on `cluster` afterwards.
     """
     told = notable_histories(document.root, cluster, newest)
     return StatusReader(document.root, cluster, cluster.now, told).read()
 
 
-def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
-    """Nodes and resources alone, for `crm_simulate`; the cluster may be decided about."""
+def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:
+    """Return a cluster status with only nodes and resources, for `crm_simulate`.
+
+    This works both before and after the scheduler has been run on `cluster`.
+    """
     status = StatusReader(root, cluster, cluster.now, ()).read()
-    # Its summaries are compared with Pacemaker's, which finds failed probes by the name of what is cloned alone.
+    # Match Pacemaker's output, which looks up failed probes only under the name of the cloned resource.
     failed = {(each.entry.key, each.node.name) for each in cluster.failed_operations}
     for clone in (each for each in status.resources if each.kind == "clone" and each.children):
         key = f"{_without_number(clone.children[0].id)}_monitor_0"
@@ -611,8 +637,11 @@ def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
     return status
 
 
-def operations_of(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
-    """The same with the whole history of some primitives, and of nothing else; the cluster may be decided about."""
+def status_with_history(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
+    """Return a cluster status that includes the operation history of `resources` only.
+
+    This works both before and after the scheduler has been run on `cluster`.
+    """
     told = {
         (status.id or "", history.id)
         for status in cluster.state.node_status

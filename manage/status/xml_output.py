@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import time
 
-from manage.ground.envelope import XmlTag
-from manage.status.blocks import when
+from manage.common.xml_result import XmlTag
+from manage.status.display_options import ShowOptions, named_itself, shown_history, shown_node, shown_resource
 from manage.status.model import ClusterStatus, HistoryView, NodeView, ResourceView
-from manage.status.options import ShowOptions, named_itself, shown_history, shown_node, shown_resource
+from manage.status.text_layout import format_timestamp
 
 
 def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
-    """Put the whole status into an envelope."""
+    """Add the requested status sections to the `pacemaker-result` element `root`."""
     if any(options.shows(name) for name in ("stack", "dc", "times", "counts", "options")):
         _summary(root, status, options)
     if options.shows("nodes"):
@@ -23,7 +23,7 @@ def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> Non
         resources = root.add("resources")
         for resource in status.resources:
             if resource.orphaned and not resource.is_active(True):
-                continue  # an instance of a clone is shown all the same
+                continue  # Orphaned clone instances are still shown, inside their clone.
             _resource(resources, resource, options, whole=options.only_resources is None)
     if options.shows("attributes"):
         _attributes(root, status, options)
@@ -49,7 +49,7 @@ def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> Non
 
 
 def add_resource(parent: XmlTag, resource: ResourceView) -> None:
-    """Put one resource, with all that it holds, into an element."""
+    """Add a resource and all its children to an XML element."""
     _resource(parent, resource, ShowOptions(inactive=True), whole=True)
 
 
@@ -67,7 +67,7 @@ def _summary(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
         else:
             tag.add("current_dc", present=False)
     if options.shows("times"):
-        tag.add("last_update", time=when(summary.updated))
+        tag.add("last_update", time=format_timestamp(summary.updated))
         tag.add(
             "last_change", time=summary.changed, user=summary.changed_user, client=summary.changed_client,
             origin=summary.changed_origin,
@@ -118,7 +118,10 @@ def _node(parent: XmlTag, node: NodeView, options: ShowOptions) -> None:
 def _resource(
     parent: XmlTag, resource: ResourceView, options: ShowOptions, whole: bool, *, placed: bool = False
 ) -> None:
-    """`placed`: what contains it is on a node that is shown, so that its own place does not matter."""
+    """Add a resource to the XML status if it passes the resource and node filters.
+
+    If `placed` is true, the node filter is skipped, because the resource's parent has already passed it.
+    """
     if not shown_resource(options, resource, whole):
         return
     if options.only_nodes is not None and not placed:
@@ -213,7 +216,7 @@ def _history(parent: XmlTag, node: NodeView, views: list[HistoryView], options: 
         return
     tag = parent.add("node", name=node.name)
     for view in shown:
-        last = when(view.last_failure) if view.last_failure else None
+        last = format_timestamp(view.last_failure) if view.last_failure else None
         below = tag.add(
             "resource_history", id=view.resource, orphan=view.orphaned, removed=view.orphaned,
             migration__threshold=view.threshold or 1_000_000, fail__count=view.fail_count or None, last__failure=last,
@@ -228,7 +231,7 @@ def _history(parent: XmlTag, node: NodeView, views: list[HistoryView], options: 
                 rc=operation.rc,
                 rc_text=operation.rc_text,
                 interval=f"{operation.interval_ms}ms" if operation.interval_ms else None,
-                last__rc__change=when(operation.last_change) if operation.last_change else None,
+                last__rc__change=format_timestamp(operation.last_change) if operation.last_change else None,
                 exec__time=f"{operation.exec_ms}ms" if operation.exec_ms is not None else None,
                 queue__time=f"{operation.queue_ms}ms" if operation.queue_ms is not None else None,
             )
@@ -272,7 +275,7 @@ def _fencing(root: XmlTag, status: ClusterStatus) -> None:
         tag.add(
             "fence_event", action=record.action, target=record.target, client=record.client, origin=record.origin,
             status=record.state.value, delegate=record.executed_by or None,
-            completed=when(record.when) if record.when else None,
+            completed=format_timestamp(record.when) if record.when else None,
         )  # fmt: skip
 
 

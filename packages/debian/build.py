@@ -1,4 +1,4 @@
-"""The package for Debian and Ubuntu. Source: deb-control(5), deb-triggers(5)."""
+"""Builds the package for Debian and Ubuntu. See deb-control(5) and deb-triggers(5)."""
 
 from __future__ import annotations
 
@@ -12,24 +12,27 @@ import sys
 import time
 from pathlib import Path
 
-from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, brought_along, changes
+from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, bundled_packages, changes
 
-from host.placing import machine
-from ipc.distribution import DEBIAN
+from host.install import system_setup
+from ipc.system.linux_distribution import DEBIAN
 
 SOURCES = Path(__file__).parent
 
 
 def build(scratch: Path, target: Path) -> Path:
-    """Make it in the directory `target`."""
+    """Build the package in `target` and return its path."""
     if shutil.which("dpkg-deb") is None:
-        sys.exit("run: a Debian package takes dpkg-deb; for Fedora, RHEL and SUSE: ./run package --rpm")
+        sys.exit("run: a Debian package requires dpkg-deb. For Fedora, RHEL and SUSE, run './run package --rpm'")
     if not Path("/usr/bin", PYTHON).exists() and Path(os.environ.get("PYTHON", "")).name != PYTHON:
-        way = f"remove {sys.prefix}, and set PYTHON=/usr/bin/python3; for nodes that have it, set PYTHON={PYTHON}"
-        sys.exit(f"run: the environment has {PYTHON}, which is not this distribution's: {way}")
+        way = (
+            f"remove {sys.prefix} and set PYTHON=/usr/bin/python3, or set PYTHON={PYTHON} if the nodes have "
+            "that version"
+        )
+        sys.exit(f"run: the virtual environment uses {PYTHON}, which this distribution does not provide: {way}")
     contents = Contents(scratch / "root")
     changeable = contents.lay_out(HOME / "packaged", Path("/lib/systemd/system"), DEBIAN)
-    for directory, mode in machine.DIRECTORIES.items():
+    for directory, mode in system_setup.DIRECTORIES.items():
         contents.below(directory).mkdir(parents=True)
         contents.below(directory).chmod(mode)
     _add_documents(contents)
@@ -42,7 +45,7 @@ def build(scratch: Path, target: Path) -> Path:
 
 
 def _add_documents(contents: Contents) -> None:
-    contents.write(DOCUMENTS / "copyright", contents.filled(SOURCES / "copyright", {}) + brought_along())
+    contents.write(DOCUMENTS / "copyright", contents.filled(SOURCES / "copyright", {}) + bundled_packages())
     contents.write(Path("/usr/share/lintian/overrides") / NAME, contents.filled(SOURCES / "lintian-overrides", {}))
     date = time.strftime("%a, %d %b %Y %H:%M:%S +0000", time.gmtime(contents.changed_at))
     maintainer = re.findall(r"(?m)^Maintainer: (.*)", (SOURCES / "control").read_text(encoding="utf-8"))[0]

@@ -1,4 +1,4 @@
-"""The package for Fedora, RHEL and SUSE. rpmbuild only packs what is laid out here, so any distribution can make it."""
+"""Builds the RPM for Fedora, RHEL and SUSE. rpmbuild only packs prepared files, so it can run on any distribution."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from contents import DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, brought_along, changes
+from contents import ANSIBLE_ROLE, DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, bundled_packages, changes
 
 from host.commands import COMMANDS
-from host.placing import pcs_filter
-from host.placing.diversions import OWN_LIST
-from host.placing.installation import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
-from host.placing.stand_ins import NAMES
-from ipc.distribution import FEDORA
+from host.install import pcs_wrapper
+from host.install.compatibility_units import NAMES
+from host.install.file_diversions import OWN_LIST
+from host.install.installed_paths import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
+from ipc.system.linux_distribution import FEDORA
 
 _HERE = Path(__file__).parent
 _UNITS = Path("/usr/lib/systemd/system")
@@ -24,11 +24,11 @@ _POLICY = Path("/usr/share/selinux/packages/pacekeeper.cil")
 
 
 def build(scratch: Path, target: Path) -> Path:
-    """Make it in the directory `target`."""
+    """Build the package in `target` and return its path."""
     if shutil.which("rpmbuild") is None:
         sys.exit("run: rpmbuild is needed (Fedora, RHEL, SUSE: rpm-build; Debian, Ubuntu: rpm)")
     contents = Contents(scratch / "root")
-    # rpm removes the files of the version before only after %post: in one folder with them, they would be linked too.
+    # rpm removes the old version's files only after %post, so each version needs its own directory.
     changeable = contents.lay_out(HOME / "packaged" / contents.folder, _UNITS, FEDORA)
     contents.write(HOME / "beside-others", contents.filled(_HERE / "beside-others", {"DIVERSIONS": str(OWN_LIST)}))
     contents.write(HOME / "label", contents.filled(_HERE / "label", {"POLICY": str(_POLICY)}))
@@ -42,7 +42,7 @@ def build(scratch: Path, target: Path) -> Path:
         "SHARED": " ".join(map(str, _shared_with_others())),
         "BUNDLED": "".join(
             "Provides: bundled(python3dist({})) = {}\n".format(*line.lower().split())
-            for line in brought_along().splitlines()
+            for line in bundled_packages().splitlines()
         ),
         "FILES": "\n".join(_files(contents, changeable)),
     }
@@ -58,16 +58,17 @@ def build(scratch: Path, target: Path) -> Path:
 
 
 def _shared_with_others() -> list[Path]:
-    """How the paths begin that other packages have as well. Fedora has in /usr/bin what others have in /usr/sbin."""
-    names = [*COMMANDS, pcs_filter.PROGRAM.name]
+    """Return the path prefixes that other packages may also own. Fedora uses /usr/bin instead of /usr/sbin."""
+    names = [*COMMANDS, pcs_wrapper.PROGRAM.name]
     programs = [place / name for place in (PROGRAMS, Path("/usr/bin")) for name in names]
     units = [_UNITS / name for name in (*NAMES, "heartbeat.service")]
-    return sorted({*programs, *units, *(PAGES / name for name in COMMANDS), *DAEMONS_PLACES, GRAMMARS, COMPLETION})
+    pages = [PAGES / "man5/ha.cf", *(PAGES / "man8" / name for name in COMMANDS)]
+    return sorted({*programs, *units, *pages, *DAEMONS_PLACES, GRAMMARS, COMPLETION})
 
 
 def _files(contents: Contents, changeable: list[Path]) -> Iterator[str]:
-    """For %files. The directories for state are made by %post, or each update would reset their modes."""
-    whole = {HOME: "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
+    """Yield the entries of %files. %post creates the state directories, so that updates do not reset their modes."""
+    whole = {HOME: "", ANSIBLE_ROLE: "", Path("/usr/share", NAME): "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
     yield from (f"{kind}{path}" for path, kind in whole.items())
     yield f"%dir {_UNITS}/pacemaker.service.d"
     for found in sorted(contents.root.rglob("*")):

@@ -1,6 +1,6 @@
 # build.py fills this in. Source: RPM's manual, "Spec file format", "Trigger scriptlets" and "File triggers".
 
-# The files are packed as they are: stripped, compiled anew or with another time, they would not be what was tested.
+# Pack the files exactly as they were tested: do not strip, recompile or touch them.
 %global __spec_install_post %{nil}
 %global debug_package %{nil}
 %global _build_id_links none
@@ -8,7 +8,7 @@
 %global use_source_date_epoch_as_buildtime 1
 %global clamp_mtime_to_source_date_epoch 1
 %global _buildhost localhost
-# What every rpm since 4.14 reads, in FIPS mode too.
+# Every rpm since 4.14 reads these formats, also in FIPS mode.
 %global _binary_payload w3.gzdio
 %global _binary_filedigest_algorithm 8
 
@@ -18,7 +18,7 @@ Release: @RELEASE@
 Summary: High-availability cluster manager
 License: Apache-2.0
 Group: System Environment/Daemons
-# The libraries in it are for nobody else, and the names of packages differ between distributions.
+# The bundled libraries are private, and package names differ between distributions.
 AutoReqProv: no
 Requires: /usr/bin/@PYTHON@, glibc >= @GLIBC@, (libgcc or libgcc_s1), (procps-ng or procps), (shadow-utils or shadow)
 Requires(post): /usr/bin/@PYTHON@, coreutils, grep, (shadow-utils or shadow), (policycoreutils if selinux-policy)
@@ -28,16 +28,16 @@ Recommends: (fence-agents-all or fence-agents), (iproute or iproute2), logrotate
 Suggests: corosync >= 3.1, corosync-qdevice, sbd
 @BUNDLED@
 %description
-Two or more machines watch each other, and when one fails, another takes over
-its services: the service address, the disk, the database, the web server.
+Pacekeeper monitors the nodes of a cluster. When one fails, it fences that node
+and fails over its virtual IP addresses, filesystems and services.
 
-It does the job of Heartbeat or of Corosync, Pacemaker, crmsh and resource
-agents, reads the same files, runs the same agents and answers the same
+It replaces Heartbeat, or Corosync, Pacemaker, crmsh and resource
+agents. It reads the same files, runs the same agents and provides the same
 commands. It can be installed beside Pacemaker, crmsh and pcs, and can run on
 Corosync, which cluster filesystems need.
 
-The Python packages that it needs come with it, unchanged. The terms of each
-are in its folder *.dist-info below /usr/lib/pacekeeper/packaged.
+Its Python dependencies are bundled unchanged. Their licences
+are in the *.dist-info directories in /usr/lib/pacekeeper/packaged.
 
 %install
 mkdir -p "%{buildroot}"
@@ -88,7 +88,7 @@ fi
 %filetriggerpostun -P 1000 -- @SHARED@
 [ ! -x /usr/lib/pacekeeper/beside-others ] || /usr/lib/pacekeeper/beside-others gone
 
-# In an update no file is removed, so that the trigger above is not run after the script of the version before.
+# An update removes no file, so the trigger above does not run after the old version's script.
 %triggerpostun -- pacemaker, corosync
 [ ! -x /usr/lib/pacekeeper/beside-others ] || /usr/lib/pacekeeper/beside-others gone
 

@@ -1,31 +1,31 @@
-"""Reads the configured nodes."""
+"""Parse the CIB's nodes section."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.values.element import Element
 from cib.values.scalars import score_or
-from pengine.document.reuse import ElementChanges, reader
-from pengine.document.sets import SetReader
-from pengine.document.state import NodeDefinition
+from cib.values.xml_element_interface import Element
+from pengine.document.cluster_state import NodeDefinition
+from pengine.document.nvset_parser import SetReader
+from pengine.document.parse_cache import ElementChanges, cached_reader
 
 _KINDS = ("member", "remote", "ping")
 Nodes = tuple[NodeDefinition, ...]
 
 
 class NodeReader:
-    """Reads the parts of the nodes section."""
+    """Parses the nodes section, caching each node separately."""
 
     __slots__ = ("_nodes", "_sections", "_sets")
 
     def __init__(self, changes: ElementChanges | None, sets: SetReader) -> None:
         self._sets = sets
-        self._nodes: Callable[[Element], NodeDefinition] = reader(changes, self._read_node)
-        self._sections: Callable[[Element], Nodes] = reader(changes, self._read_section)
+        self._nodes: Callable[[Element], NodeDefinition] = cached_reader(changes, self._read_node)
+        self._sections: Callable[[Element], Nodes] = cached_reader(changes, self._read_section)
 
     def nodes(self, section: Element | None) -> Nodes:
-        """Return the nodes, in document order; none where there is no section."""
+        """Return the nodes in document order. A missing section counts as empty."""
         return self._sections(section) if section is not None else ()
 
     def _read_section(self, section: Element) -> Nodes:

@@ -1,41 +1,41 @@
-"""Reads the status: what is known of each node, and the history of each resource there; tickets."""
+"""Parse the CIB's status section: node states, operation histories and tickets."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.values.element import Element
 from cib.values.scalars import is_true
-from pengine.document.histories import read_history
-from pengine.document.reuse import ElementChanges, reader
-from pengine.document.sets import SetReader, attributes_of
-from pengine.document.state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
+from cib.values.xml_element_interface import Element
+from pengine.document.cluster_state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
+from pengine.document.nvset_parser import SetReader, attributes_of
+from pengine.document.operation_history import read_history
+from pengine.document.parse_cache import ElementChanges, cached_reader
 
 _NO_BLOCKS = (EMPTY_BLOCK, EMPTY_BLOCK)
 
 
 class StatusSectionReader:
-    """Reads the parts of the status, each history by itself."""
+    """Parses the status section, caching each operation history separately."""
 
     __slots__ = ("_histories", "_node_states", "_sets", "_tickets", "_transient")
 
     def __init__(self, changes: ElementChanges | None, sets: SetReader) -> None:
         self._sets = sets
-        self._histories: Callable[[Element], ResourceHistory] = reader(changes, read_history)
-        self._transient: Callable[[Element], tuple[NameValueBlock, NameValueBlock]] = reader(
+        self._histories: Callable[[Element], ResourceHistory] = cached_reader(changes, read_history)
+        self._transient: Callable[[Element], tuple[NameValueBlock, NameValueBlock]] = cached_reader(
             changes, self._read_transient
         )
-        self._node_states: Callable[[Element], NodeStatus] = reader(changes, self._read_node_state)
-        self._tickets: Callable[[Element], tuple[TicketStatus, ...]] = reader(changes, _read_tickets)
+        self._node_states: Callable[[Element], NodeStatus] = cached_reader(changes, self._read_node_state)
+        self._tickets: Callable[[Element], tuple[TicketStatus, ...]] = cached_reader(changes, _read_tickets)
 
     def node_status(self, status: Element | None) -> tuple[NodeStatus, ...]:
-        """Return what is known of the nodes, in document order."""
+        """Return the node states in document order."""
         if status is None:
             return ()
         return tuple([self._node_states(element) for element in status if element.tag == "node_state"])
 
     def tickets(self, status: Element | None) -> tuple[TicketStatus, ...]:
-        """Return the state of tickets."""
+        """Return the state of each ticket."""
         found: tuple[TicketStatus, ...] = ()
         for section in status if status is not None else ():
             if section.tag == "tickets":
@@ -58,7 +58,7 @@ class StatusSectionReader:
         elif len(transient) == 1:
             attributes, utilization = self._transient(transient[0])
         else:
-            # The order of the sets goes across all of them.
+            # Precedence applies across all transient_attributes elements, so parse them together.
             attributes, utilization = self._blocks([item for section in transient for item in section])
         return NodeStatus(
             id=element.get("id"),

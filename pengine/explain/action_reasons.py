@@ -1,13 +1,8 @@
-"""Why an action exists, what it waits for, and why it can't be done."""
+"""Explain why an action was scheduled, which actions it waits for, and why it is unrunnable."""
 
 from __future__ import annotations
 
-from pengine.explain.obstacles import is_fenced, left_alone, node_state
-from pengine.explain.values import ActionView, ActionWait, Reason
-from pengine.placement.colocations import with_this_colocations
-from pengine.run.working import Action, Cluster, Resource
-from pengine.transition.effective_flags import BEGUN_BY
-from pengine.vocabulary import (
+from pengine.constants import (
     GROUP,
     IF_REQUIRED_ON_SAME_NODE,
     IN_GRAPH,
@@ -21,13 +16,20 @@ from pengine.vocabulary import (
     RUNNABLE,
     STOPPED,
 )
+from pengine.explain.ban_reasons import is_fenced, node_state, unmanaged_ancestor
+from pengine.explain.explanation_types import ActionView, ActionWait, Reason
+from pengine.placement.colocations import with_this_colocations
+from pengine.transition.effective_action_flags import BEGUN_BY
+from pengine.working_set.cluster_model import Action, Cluster, Resource
 
 _CHANGING = frozenset({"start", "stop", "promote", "demote", "reload-agent"})
 _QUORUM = {REASON_NO_QUORUM: "no-quorum", REASON_QUORUM_FREEZE: "quorum-freeze"}
 
 
 def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
-    """Explain the actions of a resource that are in the graph, and those that should be done and can't."""
+    """Return an explanation of each action of a resource that is in the transition graph, or is needed but
+    cannot run.
+    """
     views: list[ActionView] = []
     for action in resource.work.actions:
         done = bool(action.flags & IN_GRAPH)
@@ -44,19 +46,23 @@ def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
         if done:
             view.waits = [_wait(cluster, action, edge.action, edge.marks) for edge in action.before if edge.in_graph]
         else:
-            view.impossible = why_impossible(cluster, action)
+            view.impossible = why_unrunnable(cluster, action)
         views.append(view)
     return views
 
 
 def why_action(cluster: Cluster, action: Action) -> Reason:
-    """Return why an action is asked for."""
+    """Return the reason why an action was scheduled."""
     resource = action.resource
     assert resource is not None
     task = action.task
     node = action.node.name if action.node is not None else ""
     if task == "cancel":
-        return Reason("cancel", detail=action.reason or "it does not belong to the role that the resource will have")
+        return Reason(
+            "cancel",
+            detail=action.reason
+            or "the operation does not apply to the role that the resource will have after this transition",
+        )
     if task == "monitor" and not action.interval_ms:
         return Reason("reprobe" if action.reason else "probe", node=node)
     if action.interval_ms:
@@ -119,7 +125,7 @@ def _why_up(cluster: Cluster, action: Action, resource: Resource) -> Reason:
 
 
 def _required_by(cluster: Cluster, action: Action) -> Reason:
-    """Follow what made an action required to another resource's action, or to a changed definition."""
+    """Find what made an action necessary: an action of another resource, or a configuration change."""
     seen = {action.id}
     current = action
     while current.required_by is not None and current.required_by.id not in seen:
@@ -130,14 +136,14 @@ def _required_by(cluster: Cluster, action: Action) -> Reason:
             return Reason("required", cause.resource.id, constraint, BEGUN_BY.get(cause.task, cause.task))
         current = cause
         if current.task in ("start", "promote") and not current.flags & RUNNABLE:
-            return why_impossible(cluster, current)[0]
+            return why_unrunnable(cluster, current)[0]
     if action.resource is not None and action.resource.id in cluster.ledger.changed:
         return Reason("definition-changed")
     return Reason("required-by-itself", detail=current.reason or "")
 
 
-def why_impossible(cluster: Cluster, action: Action) -> list[Reason]:
-    """Return why an action can't be done: from what it depends on to what is at the bottom of it."""
+def why_unrunnable(cluster: Cluster, action: Action) -> list[Reason]:
+    """Return the chain of reasons why an action is unrunnable, from its direct blocker to the root cause."""
     chain: list[Reason] = []
     seen: set[int] = set()
     current: Action | None = action
@@ -154,11 +160,11 @@ def why_impossible(cluster: Cluster, action: Action) -> list[Reason]:
             chain.append(Reason("blocked-by-point", detail=cause.key))
         current = cause
     if current is not None:
-        chain.append(_bottom(cluster, current))
+        chain.append(_root_cause(cluster, current))
     return chain
 
 
-def _bottom(cluster: Cluster, action: Action) -> Reason:
+def _root_cause(cluster: Cluster, action: Action) -> Reason:
     if action.reason in _QUORUM:
         return Reason(_QUORUM[action.reason])
     resource = action.resource
@@ -168,7 +174,7 @@ def _bottom(cluster: Cluster, action: Action) -> Reason:
     if resource is not None and resource.found.blocked:
         return Reason("blocked", resource.base_id)
     if resource is not None and not resource.managed:
-        return Reason("not-managed", left_alone(resource))
+        return Reason("not-managed", unmanaged_ancestor(resource))
     if action.node is None:
         return Reason("no-node", resource.id if resource is not None else action.key)
     state = node_state(cluster, action.node)
@@ -180,7 +186,7 @@ def _bottom(cluster: Cluster, action: Action) -> Reason:
 
 
 def _lineage(resource: Resource | None) -> list[str]:
-    """Return the ids of a resource and of all that it is in."""
+    """Return the ids of a resource and its ancestors."""
     found: list[str] = []
     while resource is not None:
         found.append(resource.id)
@@ -189,7 +195,7 @@ def _lineage(resource: Resource | None) -> list[str]:
 
 
 def order_between(cluster: Cluster, first: Action, then: Action) -> str:
-    """Return the id of the configured order that relates two actions, in either direction; empty where none does."""
+    """Return the id of the order constraint between two actions, in either direction, or "" if there is none."""
     firsts, thens = set(_lineage(first.resource)), set(_lineage(then.resource))
     task, later = BEGUN_BY.get(first.task, first.task), BEGUN_BY.get(then.task, then.task)
     for constraint, left, left_task, right, right_task in cluster.ledger.orders:

@@ -1,46 +1,39 @@
-"""Decides where every resource goes, top-level resources in their order, each with what it depends on."""
+"""Assign all resources to nodes, processing each top-level resource together with its dependencies."""
 
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
-from pengine.placement.assigner import Assigner
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED
+from pengine.placement.assignment_interface import Assigner
+from pengine.placement.bundle_promotion import last_host, postpone_relocated_replicas
+from pengine.placement.clone_instances import distribute_instances, sort_by_number, sort_instances
 from pengine.placement.colocation_scores import add_dependent_preferences
 from pengine.placement.colocations import add_colocation, this_with_colocations, with_this_colocations
-from pengine.placement.instances import distribute_instances, sort_by_number, sort_instances
-from pengine.placement.node_choice import find_guests, find_usable_nodes
-from pengine.placement.primitive_assignment import assign_primitive, print_scores_below
+from pengine.placement.node_ranking import find_guests, find_usable_nodes
+from pengine.placement.primitive_assignment import assign_primitive, snapshot_scores_recursively
 from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
-from pengine.placement.replica_roles import last_host, postpone_relocated_replicas
-from pengine.placement.unassignment import assign_nowhere
+from pengine.placement.undo_assignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
-from pengine.run.leaving_instances import Departure
-from pengine.run.ledger import set_score
-from pengine.run.left_out import LeftOut, Place
-from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, say
-from pengine.run.relations import Colocation
-from pengine.run.working import BundleReplica, Cluster, Node, Resource
 from pengine.status.failcounts import reaches_threshold
-from pengine.vocabulary import (
-    ABSENT,
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    PROMOTED,
-)
+from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.partial_clone_scheduling import PartialClone
+from pengine.working_set.score_change_log import set_score
+from pengine.working_set.simulation_output import ORIGINAL, REMAINING, FreeCapacity, record_output
+from pengine.working_set.skipped_resources import AssignmentKey, SkippedResources
 
 _BUNDLE_CONNECTION = 10_000
-"""How much a bundle's connection wants to be where its container is; it may be elsewhere."""
+"""The score of the optional colocation between a bundle's connection and its container."""
 
 
 class ClusterAssigner(Assigner):
-    """Assigns any resource by what kind it is."""
+    """Assigns resources to nodes, using the appropriate algorithm for a primitive, group, clone or bundle."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
 
     def assign(self, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> Node | None:
-        """See `pengine.placement.assigner.Assigner`."""
+        """Assign a resource and return its node, or None for a clone or bundle. See `Assigner.assign`."""
         if resource.kind == PRIMITIVE:
             return assign_primitive(self._cluster, self, resource, prefer, stop_if_fail)
         if resource.kind == GROUP:
@@ -53,12 +46,15 @@ class ClusterAssigner(Assigner):
 
 
 def assign_resources(cluster: Cluster) -> None:
-    """Assign all resources; the connections of remote nodes come first, so that those nodes count."""
+    """Assign all resources to nodes.
+
+    Remote node connections are assigned first, so that other resources can then be placed on the remote nodes.
+    """
     assigner = ClusterAssigner(cluster)
     find_usable_nodes(cluster)
     find_guests(cluster)
     ranks = sort_resources(cluster) if cluster.options.placement_strategy != "default" else {}
-    _tell_capacities(cluster, ORIGINAL)
+    _record_capacities(cluster, ORIGINAL)
     if any(node.is_remote_kind for node in cluster.nodes):
         for resource in cluster.resources:
             if resource.is_connection:
@@ -68,23 +64,29 @@ def assign_resources(cluster: Cluster) -> None:
             if not (resource.is_connection and not resource.placement.unassigned):
                 assigner.assign(resource, None, True)
     else:
-        _assign_among(cluster, assigner, cluster.left_out, ranks)
-    _tell_capacities(cluster, REMAINING)
+        _assign_incrementally(cluster, assigner, cluster.left_out, ranks)
+    _record_capacities(cluster, REMAINING)
 
 
-def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut, ranks: dict[str, Place]) -> None:
-    """Assign all resources as if what is left out were assigned among them; note what each of them takes."""
+def _assign_incrementally(
+    cluster: Cluster, assigner: ClusterAssigner, left_out: SkippedResources, ranks: dict[str, AssignmentKey]
+) -> None:
+    """Assign resources to nodes in an incremental scheduler run, and record the placements in `Cluster.taken`.
+
+    Resources that the run skips still count towards the load of their nodes. They are counted in the same order as in a
+    full run, so that the placement is the same.
+    """
     nodes = cluster.nodes_by_index
     places = [
         None
         if resource.removed and not ranks
-        else left_out.place_of(resource.id, resource.priority, ranks.get(resource.id, ()))
+        else left_out.assignment_key(resource.id, resource.priority, ranks.get(resource.id, ()))
         for resource in cluster.resources
-    ]  # found before priorities change on account of roles
+    ]  # computed first, because role assignment changes priorities
     for resource, place in zip(cluster.resources, places, strict=True):
         if resource.is_connection and not resource.placement.unassigned:
             continue
-        left_out.settle(nodes, place)
+        left_out.apply_load(nodes, place)
         before = [node.assigned_count for node in nodes]
         assigner.assign(resource, None, True)
         cluster.taken[resource.id] = {
@@ -92,28 +94,28 @@ def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut
             for node, count in zip(nodes, before, strict=True)
             if node.assigned_count != count
         }
-    left_out.settle(nodes, None)
+    left_out.apply_load(nodes, None)
 
 
-def _tell_capacities(cluster: Cluster, comment: str) -> None:
+def _record_capacities(cluster: Cluster, comment: str) -> None:
     for node in cluster.nodes:
-        if not node.is_guest:  # what guests can hold is that of their hosts
-            say(cluster, FreeCapacity(comment, node.name, dict(node.utilization)))
+        if not node.is_guest:  # guest nodes use the capacity of their hosts
+            record_output(cluster, FreeCapacity(comment, node.name, dict(node.utilization)))
 
 
 def add_internal_colocations(cluster: Cluster) -> None:
-    """Tie group members, and what is launched by something, to each other."""
+    """Add the implicit colocations of group members, and of resources with their containers or virtual machines."""
     for resource in list(cluster.resources):
-        _internal(cluster, resource)
+        _add_implicit_colocations(cluster, resource)
 
 
-def _internal(cluster: Cluster, resource: Resource) -> None:
+def _add_implicit_colocations(cluster: Cluster, resource: Resource) -> None:
     if resource.kind == CLONE and resource.settings.ordered:
         sort_by_number(resource)
     for child in resource.children:
-        _internal(cluster, child)
+        _add_implicit_colocations(cluster, child)
         if resource.kind == BUNDLE:
-            _tie_to_container(cluster, resource, child)
+            _colocate_with_container(cluster, resource, child)
     if resource.kind == GROUP and resource.settings.collocated:
         for earlier, later in zip(resource.children, resource.children[1:], strict=False):
             add_colocation(
@@ -148,13 +150,15 @@ def _primitive_internal(cluster: Cluster, resource: Resource) -> None:
 
 
 def _prefers_remote_host(cluster: Cluster, container: Resource) -> bool:
-    """Return whether a container has a positive score on a remote node, or left its data on one."""
+    """Return whether a bundle's container has a positive score on a remote node, or last ran on one and left data
+    there.
+    """
     previous, scores = last_host(cluster, container), container.placement.allowed.scores
     remotes = (node for node in cluster.nodes if node.kind == "remote")
     return cluster.state.as_run and any(node is previous or scores[node.index] > 0 for node in remotes)
 
 
-def _tie_to_container(cluster: Cluster, bundle: Resource, child: Resource) -> None:
+def _colocate_with_container(cluster: Cluster, bundle: Resource, child: Resource) -> None:
     for replica in bundle.replicas:
         if replica.ip is child:
             add_colocation(
@@ -163,7 +167,7 @@ def _tie_to_container(cluster: Cluster, bundle: Resource, child: Resource) -> No
 
 
 def _launched_in(cluster: Cluster, resource: Resource) -> Node | None:
-    """Return the remote or guest node that the resource runs inside of, if it is tied to one."""
+    """Return the remote or guest node to which a resource's `container` meta attribute confines it, or None."""
     if resource.is_connection or resource.launcher is None:
         return None
     launcher = resource.launcher
@@ -181,20 +185,23 @@ def _ban_remote_nodes(cluster: Cluster, resource: Resource, source: str) -> None
             set_score(cluster, resource, node.index, MINUS_INFINITY, source, node.name)
 
 
-# Assigns groups: member by member, the first one deciding where a collocated group goes.
+# Groups
 
 
 def assign_group(
     cluster: Cluster, assigner: Assigner, group: Resource, prefer: Node | None, stop_if_fail: bool
 ) -> Node | None:
-    """Assign all members; return the first node that one of them got (for a collocated group)."""
+    """Assign a group's members to nodes, in order.
+
+    Return the node of the first member that was assigned, or None if the group has `collocated=false`.
+    """
     if not group.placement.unassigned:
         return group.placement.assigned
     if group.placement.assigning:
         return None
     group.placement.assigning = True
     group.found.orig_role = group.children[0].found.orig_role
-    print_scores_below(cluster, group, "group")
+    snapshot_scores_recursively(cluster, group, "group")
     first: Node | None = None
     for member in group.children:
         node = assigner.assign(member, prefer, stop_if_fail)
@@ -206,7 +213,7 @@ def assign_group(
     return first if group.settings.collocated else None
 
 
-# Assigns clones: gathers what others would like, distributes the instances, chooses who is promoted.
+# Clones
 
 
 def assign_clone(
@@ -226,7 +233,7 @@ def assign_clone(
         assigner.assign(colocation.primary, prefer, stop_if_fail)
     for colocation in with_this_colocations(clone):
         add_dependent_preferences(cluster, clone, colocation)
-    print_scores_below(cluster, clone, "clone")
+    snapshot_scores_recursively(cluster, clone, "clone")
     clone.children = sort_instances(cluster, clone.children)
     clone.work.changes.count += 1
     clone.placement.in_order = False
@@ -239,8 +246,12 @@ def assign_clone(
     clone.placement.assigning = False
 
 
-def _assign_departing(clone: Resource, departure: Departure) -> None:
-    """Let instances go nowhere, as all other nodes have theirs, and those that inherit their role stay."""
+def _assign_departing(clone: Resource, departure: PartialClone) -> None:
+    """Assign the clone instances that are affected when nodes become unavailable, in an incremental scheduler run.
+
+    An instance that takes over from a lost promoted instance is promoted on its current node. The other affected
+    instances are stopped.
+    """
     if clone.settings.promotable:
         make_unpromoted(clone)
     for instance in clone.children:
@@ -248,7 +259,7 @@ def _assign_departing(clone: Resource, departure: Departure) -> None:
         if node is None or node.index not in departure.heirs:
             assign_nowhere(instance)
             continue
-        # It counts on its node already, as one that is left out.
+        # The instance already counts towards its node's load as a skipped resource.
         instance.placement.assigned = node
         instance.placement.next_role = PROMOTED
         instance.placement.unassigned = False
@@ -256,16 +267,17 @@ def _assign_departing(clone: Resource, departure: Departure) -> None:
     clone.placement.unassigned = False
 
 
-# Assigns bundles: containers like instances of a clone, then what belongs to each, then what runs inside.
+# Bundles
 
 
 def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> None:
-    """Assign all replicas of a bundle; parts that have been assigned already stay as they are.
+    """Assign a bundle to nodes: first the containers, then their IP addresses and connections, and then the primitive.
 
-    It may be asked for again meanwhile by what its containers must be with, and then counts as assigned for that.
+    Resources that are already assigned keep their nodes. Applying a colocation of the containers can re-enter this
+    function. The bundle is marked as assigned as soon as that nested call returns.
     """
     bundle.placement.assigning = True
-    print_scores_below(cluster, bundle, "bundle")
+    snapshot_scores_recursively(cluster, bundle, "bundle")
     containers = sort_instances(cluster, bundle.instances())
     distribute_instances(
         cluster, assigner, bundle, containers, bundle.settings.clone_max, bundle.settings.clone_node_max
@@ -304,7 +316,7 @@ def _assign_replica(cluster: Cluster, assigner: Assigner, bundle: Resource, repl
             set_score(cluster, child, index, INFINITY, "bundle", bundle.id)
     clone = child.parent
     assert clone is not None
-    # What runs inside may, against all sense, have to be with its own bundle: the clone is not begun anew for that.
+    # The bundled primitive may be colocated with its own bundle. That must not restart the clone's assignment.
     underway = clone.placement.assigning
     clone.placement.assigning = True
     assigner.assign(child, node, False)

@@ -1,9 +1,10 @@
-"""The arithmetic of colocations: how the place of one resource changes the scores of another.
+"""Apply colocation constraints to placement scores.
 
-Two directions. A dependent's table changes after its primary has a node (`apply_colocation`). A primary's
-table takes in, beforehand, what its dependents would like (`add_dependent_preferences`), in proportion to the
-constraints' scores, through chains of any length. Factors are single-precision floats, because the results
-must agree with those of a program that computes so.
+Colocations act in both directions. Before a primary is assigned, its scores incorporate the preferences of its
+dependents (`add_dependent_preferences`). These are weighted by the constraint scores and propagate through chains of
+any length. Once the primary has a node, the dependent's scores are updated (`apply_colocation`).
+
+The weights are single-precision floats, so that the results match Pacemaker's.
 """
 
 from __future__ import annotations
@@ -11,9 +12,10 @@ from __future__ import annotations
 import struct
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY, add_scores
-from pengine.bounds import check_preference_steps
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, UNKNOWN, UNPROMOTED
+from pengine.limits import check_preference_steps
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.node_choice import (
+from pengine.placement.node_ranking import (
     assigned_nodes,
     assigned_score_of,
     attribute_for,
@@ -24,50 +26,40 @@ from pengine.placement.node_choice import (
     single_node,
     sorted_nodes,
 )
-from pengine.placement.unassignment import assign_nowhere
-from pengine.run.ledger import note_without_partner, replace_scores
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.working import Cluster, Node, Resource
-from pengine.vocabulary import (
-    ABSENT,
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    PROMOTED,
-    UNKNOWN,
-    UNPROMOTED,
-)
+from pengine.placement.undo_assignment import assign_nowhere
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.score_change_log import record_missing_instance, replace_scores
 
 _FLOAT = struct.Struct("f")
 _POISON = -100 * INFINITY
-"""Stands for a positive score that dependents have pushed below zero where that is not allowed."""
+"""A placeholder for a positive score that dependents made negative although that is not allowed. It becomes 1."""
 
 
-def single(value: float) -> float:
+def to_float32(value: float) -> float:
     """Round to single precision."""
     result: float = _FLOAT.unpack(_FLOAT.pack(value))[0]
     return result
 
 
 def score_factor(score: int) -> float:
-    """Return the share that a constraint's score is of infinity."""
-    return single(score / INFINITY)
+    """Return a constraint's score as a fraction of INFINITY."""
+    return to_float32(score / INFINITY)
 
 
 def any_available(cluster: Cluster, scores: list[int]) -> bool:
-    """Say whether any node could be chosen with these scores."""
+    """Return whether any available node has a non-negative score."""
     usable = cluster.usable
     return any(score >= 0 and usable[index] for index, score in enumerate(scores))
 
 
-# What a dependent would like
+# The dependent's effect on the primary
 
 
 def add_dependent_preferences(cluster: Cluster, primary: Resource, colocation: Colocation) -> None:
-    """Add to a primary's scores what one of its dependents would like."""
+    """Add the node preferences of a colocation's dependent resource (`rsc`) to the scores of its primary
+    (`with-rsc`).
+    """
     if not colocation.has_influence():
         return
     scores = primary.placement.allowed.scores
@@ -97,10 +89,11 @@ def add_matching_scores(
     nonnegative: bool,
     along_primaries: bool = False,
 ) -> list[int]:
-    """Return `scores` (of `target`) with what `source` and its own dependents would like, or unchanged.
+    """Return the node scores of `target`, adjusted by the node preferences of the colocated resource `source`.
 
-    With `active` a source that could run nowhere any more is left out; with `nonnegative` no positive score
-    becomes negative. The list that is passed is never changed.
+    The preferences of resources that are in turn colocated with `source` are included. If `active` is true and the
+    adjustment would leave `target` no usable node, the original list `scores` is returned. If `nonnegative` is true, no
+    positive score becomes negative. `scores` itself is never modified.
     """
     if source.placement.guard:
         return scores
@@ -152,7 +145,7 @@ def _add_chain(
                 target,
                 work,
                 colocation,
-                single(single(factor * colocation.score) / INFINITY),
+                to_float32(to_float32(factor * colocation.score) / INFINITY),
                 active=True,
                 nonnegative=nonnegative,
                 along_primaries=along_primaries,
@@ -173,7 +166,7 @@ def _add_one_source(
     factor: float,
     nonnegative: bool,
 ) -> list[int]:
-    wishes = _wishes(cluster, source, target, colocation)
+    wishes = _source_preferences(cluster, source, target, colocation)
     work = scores[:]
     deltas: dict[int, int] = {}
     for index, score in enumerate(scores):
@@ -184,7 +177,7 @@ def _add_one_source(
             continue
         delta = deltas.get(wish)
         if delta is None:
-            delta = deltas[wish] = _share(wish, factor)
+            delta = deltas[wish] = _weighted_preference(wish, factor)
         new = add_scores(delta, score)
         if nonnegative and new < 0:
             if score > 0:
@@ -196,17 +189,24 @@ def _add_one_source(
     return work
 
 
-def _share(wish: int, factor: float) -> int:
-    """Return what of a wish reaches the target; of one that is not nothing at least a single point does."""
-    weighted = single(factor * single(wish))
+def _weighted_preference(wish: int, factor: float) -> int:
+    """Return a node score multiplied by a colocation's weight `factor`, rounded to an integer.
+
+    A result that would round to 0 becomes 1 if `factor` is positive, or -1 if it is negative.
+    """
+    weighted = to_float32(factor * to_float32(wish))
     delta = int(weighted - 0.5) if weighted < 0 else int(weighted + 0.5)
     if delta == 0:
         return 1 if factor > 0 else (-1 if factor < 0 else 0)
     return delta
 
 
-def _wishes(cluster: Cluster, source: Resource, target: Resource, colocation: Colocation) -> list[int]:
-    """Return by node index the best score that the source has on an available node like that one."""
+def _source_preferences(cluster: Cluster, source: Resource, target: Resource, colocation: Colocation) -> list[int]:
+    """Return how strongly the colocated resource `source` prefers each node.
+
+    Nodes with the same value of the colocation's `node-attribute` are equivalent. Each gets the best score that
+    `source` has on any available node with that value.
+    """
     scores = source.placement.allowed.scores
     parent = source.parent
     if (
@@ -231,7 +231,7 @@ def _wishes(cluster: Cluster, source: Resource, target: Resource, colocation: Co
 
 
 def _with_group_locations(member: Resource, group: Resource) -> list[int]:
-    """Return a later member's scores as if it carried the group's location constraints itself."""
+    """Return a group member's scores as if the group's location constraints applied to it directly."""
     scores = member.placement.allowed.scores[:]
     for location in reversed(group.locations):
         if location.role not in (UNKNOWN, member.placement.next_role):
@@ -242,20 +242,25 @@ def _with_group_locations(member: Resource, group: Resource) -> list[int]:
 
 
 def _ignores_double_negative(colocation: Colocation, wish: int) -> bool:
-    """A dependent that dislikes a node must not make its adversary like it, but for one case."""
+    """Return whether an anti-colocation should ignore the dependent resource's negative score for a node.
+
+    Multiplying the two negative scores gives a positive one, which would draw the primary (`with-rsc`) to the node that
+    the dependent avoids. That is useful only if the dependent has a single usable node, the colocation has `influence`,
+    and the score outweighs the primary's stickiness.
+    """
     if colocation.primary.settings.stickiness >= -wish or not colocation.has_influence():
         return True
     usable = sum(1 for score in colocation.dependent.placement.allowed.scores if score >= 0)
     return usable != 1
 
 
-# What follows from the primary's place
+# The primary's effect on the dependent
 
 
 def apply_colocation(cluster: Cluster, dependent: Resource, primary: Resource, colocation: Colocation) -> int:
-    """Apply a colocation to its dependent, now that the primary has its place.
+    """Apply a colocation to its dependent after the primary has been assigned.
 
-    Returns what was added to the dependent's priority, where roles are what it is about.
+    Return the amount added to the dependent's promotion priority, which is 0 unless the colocation affects roles.
     """
     if dependent.kind == GROUP:
         return _apply_to_group(cluster, dependent, primary, colocation)
@@ -271,7 +276,9 @@ def apply_colocation(cluster: Cluster, dependent: Resource, primary: Resource, c
 
 
 def _apply_to_group(cluster: Cluster, group: Resource, primary: Resource, colocation: Colocation) -> int:
-    """A group that is an instance takes its first member's part."""
+    """Apply a colocation to the first member of a cloned group, or to all members if the group has
+    `collocated=false`.
+    """
     if group.settings.collocated:
         members = group.children[:1]
     elif colocation.score >= INFINITY:
@@ -289,7 +296,9 @@ NOTHING, PLACE, ROLE = 0, 1, 2
 
 
 def colocation_effect(dependent: Resource, primary: Resource, colocation: Colocation, preview: bool = False) -> int:
-    """Say whether a colocation now affects the dependent's place, its role, or nothing."""
+    """Return what a colocation currently affects: the dependent resource's node (PLACE), its role (ROLE), or
+    NOTHING.
+    """
     if not preview and primary.placement.unassigned:
         return NOTHING
     mine, theirs = dependent.role_object(), primary.role_object()
@@ -367,7 +376,11 @@ def _apply_for_group(cluster: Cluster, dependent: Resource, group: Resource, col
         member = group.children[-1] if colocation.score >= INFINITY else group.children[0]
         return apply_colocation(cluster, dependent, member, colocation)
     if colocation.score >= INFINITY:
-        cluster.note(f"constraint {colocation.id} is ignored: group {group.id} is not collocated", colocation.id)
+        cluster.note(
+            f"constraint {colocation.id} is ignored: the members of group {group.id} can run on different "
+            "nodes (collocated=false)",
+            colocation.id,
+        )
         return 0
     total = 0
     for member in group.children:
@@ -387,7 +400,7 @@ def _apply_for_clone(cluster: Cluster, dependent: Resource, clone: Resource, col
         if partner is not None:
             return apply_colocation(cluster, dependent, partner, colocation)
         if colocation.score >= INFINITY:
-            note_without_partner(cluster, dependent, clone, colocation.id)
+            record_missing_instance(cluster, dependent, clone, colocation.id)
             assign_nowhere(dependent)
         return 0
     if colocation.score >= INFINITY:
@@ -411,7 +424,7 @@ def _apply_for_bundle(cluster: Cluster, dependent: Resource, bundle: Resource, c
         if container is not None:
             return apply_colocation(cluster, dependent, container, colocation)
         if colocation.score >= INFINITY:
-            note_without_partner(cluster, dependent, bundle, colocation.id)
+            record_missing_instance(cluster, dependent, bundle, colocation.id)
             assign_nowhere(dependent)
         return 0
     allowed: set[int] = set()
@@ -461,7 +474,10 @@ def _restrict_to(cluster: Cluster, dependent: Resource, allowed: set[int], coloc
 
 
 def _follow_role(cluster: Cluster, dependent: Resource, clone: Resource, colocation: Colocation) -> None:
-    """Place a dependent by where instances have the role that the constraint names."""
+    """Adjust the node scores of a resource that is colocated with a clone role, such as Promoted.
+
+    The scores are based on the nodes on which the clone has that role.
+    """
     work = dependent.placement.allowed.scores[:]
     holders: dict[int, int] = {}
     for instance in clone.children:
@@ -501,6 +517,3 @@ def _is_interleaved(colocation: Colocation, clone: Resource) -> bool:
     if configured.kind < CLONE or not configured.settings.interleave:
         return False
     return configured.settings.clone_node_max == clone.settings.clone_node_max
-
-
-# Instances

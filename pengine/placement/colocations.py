@@ -1,37 +1,24 @@
-"""Colocation constraints: unpacking them, and the lists of those that concern a resource.
+"""Unpack colocation constraints, and list the colocations that apply to a resource.
 
-The order of these lists decides in which order scores are combined, and so, where they saturate, the result.
-
-Source: Pacemaker Explained, "Colocation".
+Scores are combined in the order of these lists, which affects the result when a sum reaches INFINITY. Source: Pacemaker
+Explained, "Colocation".
 """
 
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, boolean_or, is_false, score_or
+from pengine.constants import BUNDLE, CLONE, GROUP, PRIMITIVE, STARTED, UNKNOWN
 from pengine.document.constraints import ColocationDefinition, SetDefinition
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.resources import parse_role
-from pengine.run.working import (
-    Cluster,
-    Resource,
-)
-from pengine.vocabulary import (
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    STARTED,
-    UNKNOWN,
-)
+from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.resources import parse_role
 
 _Key = tuple[int, int, int, str]
 
 
 def unpack_colocation(cluster: Cluster, definition: ColocationDefinition) -> None:
-    """Add a configured colocation to the resources that it names."""
+    """Attach a configured colocation constraint to the resources that it refers to."""
     score = score_or(definition.score)
     if definition.sets:
         _unpack_sets(cluster, definition, expand_tags(cluster, definition.sets), score)
@@ -41,7 +28,10 @@ def unpack_colocation(cluster: Cluster, definition: ColocationDefinition) -> Non
         return
     dependent_is_tag, primary_is_tag = is_tag(cluster, dependent_id), is_tag(cluster, primary_id)
     if dependent_is_tag and primary_is_tag:
-        cluster.note(f"constraint {definition.id} is ignored: it names two tags", definition.id)
+        cluster.note(
+            f"constraint {definition.id} is ignored: only one side of a colocation may be a tag or template",
+            definition.id,
+        )
         return
     if dependent_is_tag or primary_is_tag:
         sets = (
@@ -70,7 +60,7 @@ def unpack_colocation(cluster: Cluster, definition: ColocationDefinition) -> Non
 
 
 def add_colocation(cluster: Cluster, colocation: Colocation) -> None:
-    """Put a colocation into the lists of both its resources; one of score 0 says nothing."""
+    """Add a colocation to its dependent and its primary, unless its score is 0."""
     if colocation.score == 0:
         return
     cluster.colocations.append(colocation)
@@ -154,7 +144,10 @@ def _key(resource: Resource) -> _Key:
 
 
 def _insert(target: list[Colocation], colocation: Colocation, *, primary_side: bool) -> None:
-    """Put a colocation where it belongs by its other resource; before its equals."""
+    """Insert a colocation into a resource's sorted list of colocations, before any entries that compare equal.
+
+    The list is sorted by the other resource that each colocation names.
+    """
     key = _key(colocation.primary if primary_side else colocation.dependent)
     for position, other in enumerate(target):
         if key <= _key(other.primary if primary_side else other.dependent):
@@ -172,7 +165,7 @@ def _add_list(target: list[Colocation], stored: list[Colocation], *, primary_sid
 
 
 def with_this_colocations(resource: Resource) -> list[Colocation]:
-    """Return the colocations of which the resource is the primary, directly or through what it is part of."""
+    """Return the colocations in which the resource is the primary, directly or through its group, clone or bundle."""
     found: list[Colocation] = []
     _collect_with_this(resource, resource, found)
     return found
@@ -202,12 +195,15 @@ def _collect_with_this(resource: Resource, origin: Resource, found: list[Colocat
         _add_list(found, resource.with_this, primary_side=False)
         if resource.parent is not None:
             _collect_with_this(resource.parent, origin, found)
-    elif resource.kind == BUNDLE and _speaks_for(resource, origin):
+    elif resource.kind == BUNDLE and _applies_to_child(resource, origin):
         _add_list(found, resource.with_this, primary_side=False)
 
 
-def _speaks_for(bundle: Resource, origin: Resource) -> bool:
-    """Say whether a bundle's colocations concern a part of it: containers, and who is promoted inside."""
+def _applies_to_child(bundle: Resource, origin: Resource) -> bool:
+    """Return whether a bundle's colocations apply to `origin`, one of the bundle's parts.
+
+    They apply to the placement of the containers, and to the promotion of the bundled primitive.
+    """
     if origin is bundle or any(replica.container is origin for replica in bundle.replicas):
         return True
     clone = bundle.bundled
@@ -219,7 +215,7 @@ def _speaks_for(bundle: Resource, origin: Resource) -> bool:
 
 
 def this_with_colocations(resource: Resource) -> list[Colocation]:
-    """Return the colocations of which the resource is the dependent, directly or through its parts."""
+    """Return the colocations in which the resource is the dependent, directly or through its group, clone or bundle."""
     found: list[Colocation] = []
     _collect_this_with(resource, resource, found)
     return found
@@ -241,7 +237,7 @@ def _collect_this_with(resource: Resource, origin: Resource, found: list[Colocat
         _add_list(found, resource.this_with, primary_side=True)
         if resource.parent is not None:
             _collect_this_with(resource.parent, origin, found)
-    elif resource.kind == BUNDLE and _speaks_for(resource, origin):
+    elif resource.kind == BUNDLE and _applies_to_child(resource, origin):
         _add_list(found, resource.this_with, primary_side=True)
 
 
@@ -259,7 +255,7 @@ def _collect_group_this_with(group: Resource, origin: Resource, found: list[Colo
         if member is origin:
             return
         if not member.managed:
-            # an unmanaged earlier member breaks the chain that would bring the group's colocations here
+            # An unmanaged earlier member breaks the chain through which the group's colocations would apply.
             for colocation in group.this_with:
                 if colocation.score == INFINITY:
                     _insert(found, colocation, primary_side=True)

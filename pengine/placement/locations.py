@@ -1,31 +1,16 @@
-"""Location constraints and the other criteria that come from nodes: stickiness, failures, discovery.
+"""Apply location constraints, stickiness, migration thresholds and resource discovery to node scores.
 
 Source: Pacemaker Explained, "Location constraints".
 """
 
 from __future__ import annotations
 
-from cib.values.posix_pattern import posix_pattern
-from cib.values.posix_syntax import PatternError
+from cib.values.regex_matcher import posix_pattern
+from cib.values.regex_parser import PatternError
 from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
-from ipc.digits import is_number
-from pengine.document.constraints import LocationDefinition, SetDefinition
-from pengine.run.actions import request_task
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
-from pengine.run.ledger import add_on_node, ban, contribute, set_score
-from pengine.run.nodes import health_colours
-from pengine.run.relations import (
-    Location,
-)
-from pengine.run.resources import parameters_on, parse_role
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.failcounts import is_being_forgotten, reaches_threshold
-from pengine.vocabulary import (
+from ipc.text.integer_parsing import is_number
+from pengine.constants import (
     ABSENT,
     BUNDLE,
     CLONE,
@@ -38,6 +23,15 @@ from pengine.vocabulary import (
     STOPPED,
     UNKNOWN,
 )
+from pengine.document.constraints import LocationDefinition, SetDefinition
+from pengine.status.failcounts import is_being_cleared, reaches_threshold
+from pengine.working_set.action_creation import request_task
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
+from pengine.working_set.constraint_types import Location
+from pengine.working_set.nodes import health_colours
+from pengine.working_set.resources import parameters_on, parse_role
+from pengine.working_set.score_change_log import add_on_node, ban, contribute, set_score
 
 _DISCOVERY = {"always": PROBE_ALWAYS, "never": PROBE_NEVER, "exclusive": PROBE_EXCLUSIVE}
 _HOST_IDENTITY = ("#uname", "#id", "#is_dc", "#site-name")
@@ -45,7 +39,7 @@ _NO_SUBMATCHES: tuple[str, ...] = ()
 
 
 def unpack_location(cluster: Cluster, definition: LocationDefinition) -> None:
-    """Add a configured location constraint to the resources that it names."""
+    """Attach a configured location constraint to the resources that it refers to."""
     if definition.pattern is not None:
         _unpack_pattern(cluster, definition)
         return
@@ -101,7 +95,11 @@ def _add(
     submatches: tuple[str, ...],
 ) -> None:
     if definition.discovery is not None and definition.discovery.lower() not in _DISCOVERY:
-        cluster.note(f"constraint {definition.id}: '{definition.discovery}' is not a way of discovery", definition.id)
+        cluster.note(
+            f"constraint {definition.id}: resource-discovery must be always, never or exclusive, not "
+            f"'{definition.discovery}'",
+            definition.id,
+        )
     mode = _DISCOVERY.get((definition.discovery or "always").lower(), PROBE_ALWAYS)
     rule = definition.rule
     if rule is not None:
@@ -154,9 +152,10 @@ def _rule_score(cluster: Cluster, location: Location, rule: Rule, node: Node, at
 
 
 def replica_score(cluster: Cluster, location: Location, node: Node, host: Node) -> int:
-    """Return a constraint's score for a bundle's node on a host. The constraint may name either of them.
+    """Return a location constraint's score for the bundle node `node` when its container runs on `host`.
 
-    A rule sees the attributes of both. `#uname` is the host's name unless the rule mentions a replica.
+    The constraint may name either the bundle node or the host, and a rule can test the attributes of both. In a rule,
+    `#uname` is the host's name, unless the rule contains the name of one of the bundle's nodes.
     """
     rule = location.rule
     if rule is None:
@@ -185,9 +184,9 @@ def _attribute_score(cluster: Cluster, value: str | None) -> int | None:
 
 
 def apply_location(cluster: Cluster, resource: Resource, location: Location) -> None:
-    """Give a resource, and what is below it, the scores of a location constraint.
+    """Apply a location constraint's scores to a resource and its descendants.
 
-    Where that is for a role, each of them gets these if that is its own next role.
+    A constraint for a role applies only to the resources whose next role matches.
     """
     if location.role in (UNKNOWN, resource.placement.next_role):
         _apply_to_table(cluster, resource, location)
@@ -201,7 +200,10 @@ def apply_location(cluster: Cluster, resource: Resource, location: Location) -> 
 
 
 def _apply_to_replicas(cluster: Cluster, bundle: Resource, location: Location) -> None:
-    """Containers and addresses go where a bundle may; who is promoted is decided inside."""
+    """Apply a bundle's location constraint to its containers and IP addresses.
+
+    A constraint for the Promoted role is also applied to the bundled primitive.
+    """
     for replica in bundle.replicas:
         apply_location(cluster, replica.container, location)
         if replica.ip is not None:
@@ -212,7 +214,11 @@ def _apply_to_replicas(cluster: Cluster, bundle: Resource, location: Location) -
 
 
 def _apply_to_members(cluster: Cluster, group: Resource, location: Location) -> None:
-    """The first member carries a collocated group's score; the others only become allowed there."""
+    """Apply a location constraint to a group's members.
+
+    Only the first member gets the constraint's score, and the others get 0. If the group has `collocated=false`, every
+    member gets the score.
+    """
     inner = location
     for position, member in enumerate(group.children):
         apply_location(cluster, member, inner)
@@ -260,7 +266,11 @@ def apply_node_criteria(cluster: Cluster) -> None:
 
 
 def _freeze_remote_nodes(cluster: Cluster) -> None:
-    """Keep active resources from moving to a remote node. The majority fences only the members of this partition."""
+    """Prevent active resources from moving to a remote node while `no-quorum-policy=freeze` is in effect.
+
+    The partition with quorum will fence this partition's cluster nodes, but not remote nodes. A resource that moved to
+    a remote node would therefore keep running.
+    """
     for node in cluster.nodes:
         for resource in cluster.resources if node.is_remote_kind and not node.is_guest else ():
             if resource.found.running_on and node not in resource.found.running_on:
@@ -285,7 +295,7 @@ def _apply_stickiness(cluster: Cluster, resource: Resource) -> None:
 def _apply_failures(cluster: Cluster, resource: Resource, node: Node) -> None:
     for child in resource.children:
         _apply_failures(cluster, child, node)
-    if resource.kind != PRIMITIVE or is_being_forgotten(cluster, resource, node):
+    if resource.kind != PRIMITIVE or is_being_cleared(cluster, resource, node):
         return
     count = reaches_threshold(cluster, resource, node)
     if count:
@@ -311,7 +321,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
     if resource.kind != PRIMITIVE or resource.is_fence_device:
         return
     if resource.is_connection and resource.launcher is None:
-        return  # a remote node is to stay reachable; the connection to a guest goes with its machine
+        return  # A remote node must stay reachable. A guest's connection is locked together with its machine.
     if resource.found.lock_node is not None:
         if resource.found.running_on:
             request_task(cluster, resource, "lrm_delete", resource.found.lock_node, False)
@@ -320,7 +330,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
         node = resource.found.running_on[0]
         if node.shutdown and not node.unclean:
             resource.found.lock_node = node
-            resource.found.lock_time = score_time(node.attributes.get("shutdown"), cluster.now)
+            resource.found.lock_time = shutdown_time(node.attributes.get("shutdown"), cluster.now)
             limit = cluster.options.shutdown_lock_limit_s
             if limit:
                 cluster.context.note_recheck(resource.found.lock_time + limit + 1)
@@ -331,8 +341,8 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
             ban(cluster, resource, node, "shutdown-lock", resource.found.lock_node.name)
 
 
-def score_time(text: str | None, now: int) -> int:
-    """Return the time at which a shutdown was requested; now where the attribute does not say."""
+def shutdown_time(text: str | None, now: int) -> int:
+    """Return the time in a node's shutdown attribute, or `now` if the value is not a timestamp."""
     if text is None or not is_number(text):
         return now
     value = int(text)

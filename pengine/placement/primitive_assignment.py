@@ -6,48 +6,30 @@ Source: Pacemaker Explained, "Deciding which nodes a resource can run on".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
-from pengine.placement.assigner import Assigner
+from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, STARTED, STOPPED
+from pengine.placement.assignment_interface import Assigner
 from pengine.placement.colocation_scores import (
     add_dependent_preferences,
     any_available,
     apply_colocation,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.evacuation import evacuating_member
-from pengine.placement.node_choice import (
-    best_nodes,
-    find_usable_nodes,
-)
-from pengine.placement.unassignment import cancel_start, unassign
+from pengine.placement.node_ranking import best_nodes, find_usable_nodes
+from pengine.placement.remote_node_evacuation import evacuating_member
+from pengine.placement.undo_assignment import cancel_start, unassign
 from pengine.placement.utilization import ban_insufficient_nodes
-from pengine.run.ledger import ban_everywhere, replace_scores
-from pengine.run.printed_text import Use, say
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.score_rows import ScoreRow
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
 from pengine.status.resource_state import current_node
-from pengine.vocabulary import (
-    ABSENT,
-    BUNDLE,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-    PROMOTED,
-    STARTED,
-    STOPPED,
-)
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import Colocation
+from pengine.working_set.score_change_log import ban_everywhere, replace_scores
+from pengine.working_set.score_snapshots import ScoreRow
+from pengine.working_set.simulation_output import CapacityUse, record_output
 
 
 def assign_primitive(
     cluster: Cluster, assigner: Assigner, resource: Resource, prefer: Node | None, stop_if_fail: bool
 ) -> Node | None:
-    """Assign a primitive, after everything that its place depends on."""
+    """Assign a primitive to a node. Its parent, and the resources that it is colocated with, are assigned first."""
     parent = resource.parent
     if parent is not None and not parent.placement.assigning:
         assigner.assign(parent, prefer, stop_if_fail)
@@ -65,13 +47,13 @@ def assign_primitive(
         and cluster.quorum_policy == "freeze"
     ):
         resource.placement.next_role = resource.found.orig_role
-    print_scores(cluster, resource, "primitive")
+    snapshot_scores(cluster, resource, "primitive")
     if cluster.options.fencing_enabled and not cluster.fence_device_exists:
         resource.managed = False
     if not resource.managed:
-        _keep(cluster, resource, stop_if_fail)
+        _assign_unmanaged(cluster, resource, stop_if_fail)
     elif cluster.options.stop_all_resources:
-        record(cluster, resource, None, forced=True, stop_if_fail=True)
+        assign_to_node(cluster, resource, None, forced=True, stop_if_fail=True)
     else:
         if cluster.options.placement_strategy != "default":
             most_capable = ban_insufficient_nodes(cluster, resource)
@@ -80,15 +62,15 @@ def assign_primitive(
     is_unplaced = resource.is_connection and resource.managed and resource.placement.assigned is None
     if is_unplaced and (member := evacuating_member(cluster, resource)) is not None:
         resource.placement.next_role = STARTED
-        record(cluster, resource, member, forced=True, stop_if_fail=stop_if_fail)
+        assign_to_node(cluster, resource, member, forced=True, stop_if_fail=stop_if_fail)
     resource.placement.assigning = False
-    if resource.is_connection and not _is_awaited(cluster, resource):
+    if resource.is_connection and not _is_lost_and_drained(cluster, resource):
         _update_remote_node(cluster, resource)
     return resource.placement.assigned
 
 
 def _apply_colocations(cluster: Cluster, assigner: Assigner, resource: Resource, stop_if_fail: bool) -> None:
-    if not _is_tied(resource):
+    if not _may_have_colocations(resource):
         return
     as_dependent = this_with_colocations(resource)
     as_primary = with_this_colocations(resource)
@@ -101,8 +83,8 @@ def _apply_colocations(cluster: Cluster, assigner: Assigner, resource: Resource,
                 add_dependent_preferences(cluster, resource, colocation)
 
 
-def _is_tied(resource: Resource) -> bool:
-    """Say whether there may be a colocation of a resource or of what it is part of; for most there is none."""
+def _may_have_colocations(resource: Resource) -> bool:
+    """Return whether any colocation may apply to a resource or its ancestors. This is a cheap pre-check."""
     current: Resource | None = resource
     while current is not None:
         if current.this_with or current.with_this or current.kind in (GROUP, BUNDLE):
@@ -114,7 +96,7 @@ def _is_tied(resource: Resource) -> bool:
 def apply_as_dependent(
     cluster: Cluster, assigner: Assigner, resource: Resource, colocation: Colocation, stop_if_fail: bool
 ) -> None:
-    """Let a resource follow what it must be with, which is assigned before it."""
+    """Assign a colocation's primary if necessary, then apply the colocation to the dependent's scores."""
     saved: list[int] | None = None
     if colocation.dependent_role >= PROMOTED or MINUS_INFINITY < colocation.score < 0:
         saved = resource.placement.allowed.scores[:]
@@ -125,22 +107,22 @@ def apply_as_dependent(
         replace_scores(cluster, resource, saved, "rollback", colocation.id)
 
 
-def _keep(cluster: Cluster, resource: Resource, stop_if_fail: bool) -> None:
-    """Leave an unmanaged resource where it is."""
+def _assign_unmanaged(cluster: Cluster, resource: Resource, stop_if_fail: bool) -> None:
+    """Assign an unmanaged resource to its current node and role."""
     resource.placement.next_role = resource.found.orig_role
     node = current_node(resource)
-    record(cluster, resource, node, forced=True, stop_if_fail=stop_if_fail)
+    assign_to_node(cluster, resource, node, forced=True, stop_if_fail=stop_if_fail)
     if node is not None:
         resource.placement.assigned_score = node.score
 
 
 def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> None:
-    """Choose the best node: the preferred or present one where it is as good as any."""
+    """Assign a primitive to its best node. The preferred or current node wins a tie."""
     scores = resource.placement.allowed.scores
     current = current_node(resource)
     ranked = best_nodes(cluster, scores, current)
     if not ranked:
-        record(cluster, resource, None, forced=False, stop_if_fail=stop_if_fail)
+        assign_to_node(cluster, resource, None, forced=False, stop_if_fail=stop_if_fail)
         return
     best = ranked[0]
     best_score = scores[best.index]
@@ -170,11 +152,13 @@ def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_
     cluster.ledger.choose(resource.id, chosen.index, rule, tied)
     if tied and rule == "score" and best_score >= 0:
         cluster.asked_for_load.add(resource.outermost().id)
-    record(cluster, resource, chosen, forced=False, stop_if_fail=stop_if_fail)
+    assign_to_node(cluster, resource, chosen, forced=False, stop_if_fail=stop_if_fail)
 
 
 def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
-    """Return the nodes that are as good as the best one, and how many resources each has already."""
+    """Return (node index, number of resources on the node) for each node with the best score, or () if there
+    is no tie.
+    """
     if len(ranked) < 2 or scores[ranked[1].index] != scores[ranked[0].index]:
         return ()
     best_score = scores[ranked[0].index]
@@ -183,15 +167,17 @@ def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
     )
 
 
-def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: bool, stop_if_fail: bool) -> None:
-    """Decide on a node (or nowhere) for a resource and all below it."""
+def assign_to_node(
+    cluster: Cluster, resource: Resource, node: Node | None, *, forced: bool, stop_if_fail: bool
+) -> None:
+    """Assign a resource and its descendants to a node, or to no node, and update the node's load and capacity."""
     if resource.kind != PRIMITIVE:
         for child in resource.children:
-            record(cluster, child, node, forced=forced, stop_if_fail=stop_if_fail)
+            assign_to_node(cluster, child, node, forced=forced, stop_if_fail=stop_if_fail)
         return
     if node is not None and not forced:
         score = resource.placement.allowed.scores[node.index]
-        # a guest counts as one that will be up
+        # a guest node is assumed to become available
         if score < 0 or (not node.available() and not node.is_guest):
             if stop_if_fail:
                 resource.placement.next_role = STOPPED
@@ -209,14 +195,14 @@ def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: b
     node.assigned_count += 1
     resource.placement.allowed.counts[node.index] += 1
     for name, value in resource.utilization.items():
-        # What a node does not say that it has can't be used up, so that it never owes anything.
+        # A capacity that the node does not declare stays at 0 instead of becoming negative.
         node.utilization[name] = node.utilization[name] - value if name in node.utilization else 0
-    say(cluster, Use(resource.id, node.name, resource.utilization))
+    record_output(cluster, CapacityUse(resource.id, node.name, resource.utilization))
 
 
-def _is_awaited(cluster: Cluster, connection: Resource) -> bool:
+def _is_lost_and_drained(cluster: Cluster, connection: Resource) -> bool:
     node = cluster.node_by_id.get(connection.id.lower())
-    return cluster.state.as_run and node is not None and node.is_awaited
+    return cluster.state.as_run and node is not None and node.is_lost_and_drained
 
 
 def _update_remote_node(cluster: Cluster, connection: Resource) -> None:
@@ -232,17 +218,17 @@ def _update_remote_node(cluster: Cluster, connection: Resource) -> None:
     find_usable_nodes(cluster)
 
 
-def print_scores(cluster: Cluster, resource: Resource, function: str) -> None:
-    """Keep the scores of a resource's table, as people may ask to see them."""
+def snapshot_scores(cluster: Cluster, resource: Resource, function: str) -> None:
+    """Save a snapshot of a resource's scores for `crm_simulate --show-scores`."""
     if resource.removed:
         return
     cluster.score_rows.append(ScoreRow(f"pcmk__{function}_assign", resource.id, resource.placement.allowed.scores[:]))
 
 
-def print_scores_below(cluster: Cluster, resource: Resource, function: str) -> None:
-    """Keep the scores of a collective resource and of everything below it."""
+def snapshot_scores_recursively(cluster: Cluster, resource: Resource, function: str) -> None:
+    """Save snapshots of the scores of a resource and its descendants."""
     if resource.removed:
         return
-    print_scores(cluster, resource, function)
+    snapshot_scores(cluster, resource, function)
     for child in resource.children:
-        print_scores_below(cluster, child, function)
+        snapshot_scores_recursively(cluster, child, function)

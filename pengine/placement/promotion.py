@@ -7,44 +7,29 @@ from __future__ import annotations
 
 from cib.values.attribute_names import base_name
 from cib.values.scalars import INFINITY, MINUS_INFINITY, ValueFormatError, add_scores, parse_score
+from pengine.constants import ABSENT, PROMOTED, STARTED, STOPPED, UNKNOWN, UNPROMOTED
 from pengine.merge_sort import merge_sort
+from pengine.placement.bundle_promotion import count_untracked_containers, is_relocated, promotable_replica
+from pengine.placement.clone_instances import compare_instances
 from pengine.placement.colocation_scores import (
     add_matching_scores,
     apply_colocation,
     score_factor,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.instances import compare_instances
 from pengine.placement.locations import replica_score
-from pengine.placement.node_choice import (
-    current_nodes,
-    role_of,
-    single_node,
-)
-from pengine.placement.replica_roles import count_untracked_containers, is_relocated, promotable_replica
-from pengine.run.instance_index import MemberPlaces
-from pengine.run.ledger import ban_everywhere, contribute, replace_scores
-from pengine.run.score_rows import PROMOTION as PROMOTION_ROW
-from pengine.run.score_rows import ScoreRow
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.vocabulary import (
-    ABSENT,
-    PROMOTED,
-    STARTED,
-    STOPPED,
-    UNKNOWN,
-    UNPROMOTED,
-)
+from pengine.placement.node_ranking import current_nodes, role_of, single_node
+from pengine.working_set.clone_instance_index import MemberPlaces
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.score_change_log import ban_everywhere, contribute, replace_scores
+from pengine.working_set.score_snapshots import PROMOTION as PROMOTION_ROW
+from pengine.working_set.score_snapshots import ScoreRow
 
 _NO_PROMOTION_SCORE = -1
 
 
 def add_promotion_scores(cluster: Cluster, clone: Resource) -> None:
-    """Let instances prefer the nodes where they would be promoted. Once for each clone."""
+    """Add positive promotion scores to the placement scores of a clone's instances, once per clone."""
     if clone.placement.promotion_added:
         return
     clone.placement.promotion_added = True
@@ -83,7 +68,10 @@ def promotion_score(cluster: Cluster, instance: Resource, node: Node) -> tuple[i
 
 
 def _nodes_concerned(cluster: Cluster, instance: Resource) -> list[Node]:
-    """Return the nodes on which an instance may have a promotion score: most, or in a running cluster few."""
+    """Return the nodes on which a clone instance may have a promotion score.
+
+    These are usually few of the cluster's nodes.
+    """
     if instance.children or instance.settings.unique or not (instance.found.running_on or instance.found.known_on):
         return cluster.nodes
     places = _places(instance)
@@ -97,7 +85,7 @@ _NO_ATTRIBUTES: dict[str, str] = {}
 
 
 def _promotion_attributes(cluster: Cluster, instance: Resource, node: Node) -> dict[str, str]:
-    """Return the attributes of the node, or of its host where the resource is told about that one."""
+    """Return the node attributes that hold an instance's promotion score, observing container-attribute-target."""
     launcher = node.connection.launcher if node.connection is not None else None
     if launcher is None or instance.meta.get("container-attribute-target", "").lower() != "host":
         replica = promotable_replica(cluster, instance)
@@ -110,7 +98,7 @@ def _promotion_attributes(cluster: Cluster, instance: Resource, node: Node) -> d
 
 
 def _applies(instance: Resource, node: Node) -> bool:
-    """Say whether what the node says about its promotion concerns this instance."""
+    """Return whether the promotion score on a node applies to this instance."""
     if not instance.settings.unique:
         places = _places(instance)
         active = places.active.get(node.index)
@@ -124,7 +112,7 @@ def _applies(instance: Resource, node: Node) -> bool:
 
 
 def _places(instance: Resource) -> MemberPlaces:
-    """Return where the same part of every instance of the clone is; that is settled when it is asked for."""
+    """Return the nodes on which this primitive is active or was probed, across all instances of its clone."""
     clone = instance.top()
     direct = instance.parent is clone
     name = "" if direct else instance.base_id
@@ -138,7 +126,7 @@ def _places(instance: Resource) -> MemberPlaces:
 
 
 def choose_promoted(cluster: Cluster, clone: Resource) -> None:
-    """Give every instance its role."""
+    """Choose the next role of every instance of a promotable clone."""
     table = clone.placement.allowed
     for index in range(len(table.counts)):
         table.counts[index] = 0
@@ -148,7 +136,7 @@ def choose_promoted(cluster: Cluster, clone: Resource) -> None:
     promoted = 0
     untracked = count_untracked_containers(cluster, clone)
     for instance in clone.children:
-        _print_promotion(cluster, instance)
+        _snapshot_promotion_score(cluster, instance)
         if (promoted >= clone.settings.promoted_max and clone.managed) or instance.placement.promotion_priority < 0:
             _set_unpromoted(instance)
             continue
@@ -198,7 +186,7 @@ def _set_priority(cluster: Cluster, clone: Resource, instance: Resource) -> None
 
 
 def make_unpromoted(resource: Resource) -> None:
-    """Let what is only started count as not promoted, as it does in a promotable clone."""
+    """Change the current role from Started to Unpromoted for a resource and its descendants."""
     if resource.found.orig_role == STARTED:
         resource.found.orig_role = UNPROMOTED
     for child in resource.children:
@@ -206,7 +194,7 @@ def make_unpromoted(resource: Resource) -> None:
 
 
 def _order_instances(cluster: Cluster, clone: Resource) -> None:
-    """Sort the instances by how much they should be promoted. Once for each clone."""
+    """Sort a clone's instances by promotion priority, once per clone."""
     if clone.placement.promotion_ordered:
         return
     clone.placement.promotion_ordered = True
@@ -238,7 +226,7 @@ def _order_instances(cluster: Cluster, clone: Resource) -> None:
             ban_everywhere(cluster, clone, "ticket", constraint.id)
     for instance in clone.children:
         node = single_node(instance)
-        if not instance.managed and instance.placement.next_role == PROMOTED:  # of a group that is its first member's
+        if not instance.managed and instance.placement.next_role == PROMOTED:  # a group has its first member's role
             instance.placement.promotion_priority = INFINITY
         elif node is None:
             instance.placement.promotion_priority = MINUS_INFINITY
@@ -254,9 +242,11 @@ def _order_instances(cluster: Cluster, clone: Resource) -> None:
 
 
 def _replica_rank(cluster: Cluster, instance: Resource) -> tuple[bool, bool]:
-    """Return a sort key that takes precedence over the promotion priorities in a bundle.
+    """Return a sort key for choosing which bundle replica to promote. This key is compared before the promotion
+    priority.
 
-    Relocated replicas come last. A host with an INFINITY preference, which `crm resource move` creates, comes first.
+    Replicas that move to a new host come last. A replica comes first if a constraint prefers its host with a score of
+    INFINITY, as after `crm resource move`.
     """
     replica = promotable_replica(cluster, instance)
     if replica is None or (host := replica.container.placement.assigned) is None:
@@ -276,12 +266,16 @@ def _compare_promotable(cluster: Cluster, left: Resource, right: Resource, wante
 
 
 def _role_on_assigned_node(cluster: Cluster, instance: Resource) -> int:
-    """Return the current role. An instance that moves leaves its data behind, so `as_run` it counts as stopped."""
+    """Return a clone instance's current role, for choosing the instances to promote.
+
+    In a live Pacekeeper cluster (`as_run`), an instance that moves to another node counts as stopped, because its data
+    stays behind.
+    """
     moves = single_node(instance) not in current_nodes(instance)
     return STOPPED if moves and cluster.state.as_run else role_of(instance, True)
 
 
-def _print_promotion(cluster: Cluster, instance: Resource) -> None:
+def _snapshot_promotion_score(cluster: Cluster, instance: Resource) -> None:
     node = single_node(instance)
     name = node.name if node is not None else None
     cluster.score_rows.append(ScoreRow(PROMOTION_ROW, instance.id, [instance.placement.promotion_priority], name))

@@ -5,29 +5,20 @@ Source: Pacemaker Explained, "Multi-site clusters".
 
 from __future__ import annotations
 
+from pengine.constants import PROMOTED, STARTED, UNKNOWN
 from pengine.document.constraints import TicketDefinition
-from pengine.run.actions import fence_node
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
-from pengine.run.ledger import ban_everywhere
-from pengine.run.relations import (
-    TicketConstraint,
-)
-from pengine.run.resources import parse_role
-from pengine.run.working import (
-    Cluster,
-    Resource,
-)
-from pengine.vocabulary import (
-    PROMOTED,
-    STARTED,
-    UNKNOWN,
-)
+from pengine.working_set.action_creation import fence_node
+from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
+from pengine.working_set.constraint_types import TicketConstraint
+from pengine.working_set.resources import parse_role
+from pengine.working_set.score_change_log import ban_everywhere
 
 _POLICIES = frozenset({"fence", "freeze", "demote", "stop"})
 
 
 def unpack_ticket(cluster: Cluster, definition: TicketDefinition) -> None:
-    """Apply a ticket constraint to the resources that it names."""
+    """Apply a ticket constraint to the resources that it refers to."""
     sets = definition.sets
     if definition.resource is not None:
         if is_tag(cluster, definition.resource):
@@ -57,14 +48,14 @@ def _add(cluster: Cluster, definition: TicketDefinition, resource: Resource, rol
     resource.tickets.append(constraint)
     granted, standby = cluster.tickets.get(definition.ticket, (False, False))
     if not granted or standby:
-        _withhold(cluster, resource, constraint, granted)
+        _apply_loss_policy(cluster, resource, constraint, granted)
 
 
-def _withhold(cluster: Cluster, resource: Resource, constraint: TicketConstraint, granted: bool) -> None:
-    """Draw the consequences of a ticket that is not there for a resource and all below it."""
+def _apply_loss_policy(cluster: Cluster, resource: Resource, constraint: TicketConstraint, granted: bool) -> None:
+    """Apply the loss policy of a revoked or standby ticket to a resource and its descendants."""
     if resource.children:
         for child in resource.children:
-            _withhold(cluster, child, constraint, granted)
+            _apply_loss_policy(cluster, child, constraint, granted)
         return
     policy, role = constraint.loss_policy, constraint.role
     if granted or not resource.found.running_on:

@@ -1,4 +1,4 @@
-"""Capacities of nodes and needs of resources: who fits where, and in which order resources choose.
+"""Utilization-based placement: check node capacity, and determine the order in which resources are assigned.
 
 Source: Pacemaker Explained, "Utilization and placement strategy".
 """
@@ -6,6 +6,7 @@ Source: Pacemaker Explained, "Utilization and placement strategy".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
+from pengine.constants import ABSENT, CLONE, GROUP, PRIMITIVE
 from pengine.placement.colocation_scores import (
     PLACE,
     add_matching_scores,
@@ -14,33 +15,24 @@ from pengine.placement.colocation_scores import (
     score_factor,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
-from pengine.placement.node_choice import (
-    compare_capacities,
-    sort_nodes,
-)
-from pengine.run.ledger import ban
-from pengine.run.left_out import Place, Standing
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
+from pengine.placement.node_ranking import compare_capacities, sort_nodes
 from pengine.status.resource_state import current_node
-from pengine.vocabulary import (
-    ABSENT,
-    CLONE,
-    GROUP,
-    PRIMITIVE,
-)
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.score_change_log import ban
+from pengine.working_set.skipped_resources import AssignmentKey, RankingScores
 
 
-def has_room(node: Node, needs: dict[str, int]) -> bool:
-    """Say whether a node has enough left of everything."""
+def has_capacity(node: Node, needs: dict[str, int]) -> bool:
+    """Return whether a node has enough free capacity for every utilization attribute in `needs`."""
     return all(node.utilization.get(name, 0) >= value for name, value in needs.items())
 
 
 def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
-    """Ban a primitive from nodes without room; return the most capable node where none has room for all."""
+    """Ban a primitive from the nodes that have too little free capacity.
+
+    If no node has room for both the primitive and the resources colocated with it, return the node with the most free
+    capacity as a fallback. Otherwise return None.
+    """
     scores = resource.placement.allowed.scores
     usable = [node for node in cluster.nodes if scores[node.index] >= 0 and node.available()]
     needs = _sum_of(_colocated(resource))
@@ -48,7 +40,7 @@ def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
     short = {node for name, value in needs.items() for node in usable if node.utilization.get(name, 0) < value}
     too_small = [node for node in usable if node in short] if short else []
     if len(too_small) == len(usable):
-        too_small = [node for node in usable if not has_room(node, resource.utilization)]
+        too_small = [node for node in usable if not has_capacity(node, resource.utilization)]
         for node in usable:
             if best is None or compare_capacities(node, best) < 0:
                 best = node
@@ -61,7 +53,7 @@ def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
 
 
 def _colocated(resource: Resource) -> list[Resource]:
-    """Return what must be where the resource is, newest first, the resource itself included."""
+    """Return a resource and all resources that must run on the same node, in the reverse order of the search."""
     found: list[Resource] = []
     _find_colocated(resource, resource, found)
     return found
@@ -124,22 +116,24 @@ def _add_needs(resource: Resource, counted: list[Resource], needs: dict[str, int
         if resource.children:
             _add_needs(resource.children[0], counted, needs)
     elif resource.replicas:
-        # Also where the container itself is among those that are counted.
+        # The container is added even if it is already in `counted`.
         _add_needs(resource.replicas[0].container, counted, needs)
 
 
-# The order in which resources choose
+# Assignment order
 
 
-def sort_resources(cluster: Cluster) -> dict[str, Place]:
-    """Put top-level resources into the order in which they choose under a placement strategy; return their ranks."""
+def sort_resources(cluster: Cluster) -> dict[str, AssignmentKey]:
+    """Sort the top-level resources into the order in which placement-strategy assigns them, and return their
+    sort keys.
+    """
     indices = list(range(len(cluster.nodes_by_index)))
     global_scores = [node.score for node in cluster.nodes_by_index]
     nodes = sort_nodes(cluster, indices, global_scores, None, cluster.options.placement_strategy)
     order = [node.index for node in nodes]
     ranked = []
     for resource in cluster.resources:
-        standing = cluster.standings[resource.id] = _standing(cluster, resource)
+        standing = cluster.standings[resource.id] = _ranking_scores(cluster, resource)
         ranked.append((standing.rank(order, cluster.usable), resource))
     ranked.sort(key=lambda each: (-each[1].priority, each[0]))
     cluster.resources = [resource for _, resource in ranked]
@@ -148,16 +142,16 @@ def sort_resources(cluster: Cluster) -> dict[str, Place]:
     return {resource.id: rank for rank, resource in ranked}
 
 
-def _standing(cluster: Cluster, resource: Resource) -> Standing:
+def _ranking_scores(cluster: Cluster, resource: Resource) -> RankingScores:
     own = resource.children[-1] if resource.kind == GROUP else resource
     table = _fresh_table(cluster, resource, own)
     scores = [MINUS_INFINITY if score == ABSENT else score for score in table]
     colocations = this_with_colocations(own)
-    # Those that are decided about have their scores for the nodes as they are, whatever they follow.
+    # `follows` must not change this run's ranking, so it is set only if all unavailable nodes are already banned.
     follows = bool(colocations) and all(
         score == MINUS_INFINITY for score, usable in zip(scores, cluster.usable, strict=True) if not usable
     )
-    return Standing(_score_on(table, current_node(resource)), scores, follows)
+    return RankingScores(_score_on(table, current_node(resource)), scores, follows)
 
 
 def _fresh_table(cluster: Cluster, resource: Resource, own: Resource) -> list[int]:

@@ -1,20 +1,20 @@
-"""The working data as a document describes them, before any decision: all that a status needs of the policy engine."""
+"""Build the current cluster state from the parsed CIB. Status displays need only this part of the scheduler."""
 
 from __future__ import annotations
 
 from collections.abc import Collection
 
 from cib.values.scalars import is_true
-from ipc.notice import Topic
-from pengine.document.name_values import evaluate
-from pengine.document.state import ClusterState
+from ipc.status_notices import Topic
+from pengine.document.cluster_state import ClusterState
+from pengine.document.nvset_evaluation import evaluate
 from pengine.options import options_of
-from pengine.run.bundles import build_bundle
-from pengine.run.leaving_instances import Departure
-from pengine.run.nodes import build_nodes
-from pengine.run.resources import build_resources
-from pengine.run.working import Cluster
-from pengine.status.section import read_status
+from pengine.status.status_reader import read_status
+from pengine.working_set.bundles import build_bundle
+from pengine.working_set.cluster_model import Cluster
+from pengine.working_set.nodes import build_nodes
+from pengine.working_set.partial_clone_scheduling import PartialClone
+from pengine.working_set.resources import build_resources
 
 
 def read_cluster(
@@ -22,13 +22,14 @@ def read_cluster(
     now: int,
     *,
     sanitized: bool = False,
-    departures: dict[str, Departure] | None = None,
+    departures: dict[str, PartialClone] | None = None,
     confirmed: Collection[str] = (),
 ) -> Cluster:
-    """Return the working data as the document describes them, before any decision.
+    """Build the scheduler's model of the cluster's current state, without scheduling anything.
 
-    `departures` are the clones, by their ids, of which the state has no more than what is said there. `confirmed` are
-    the ids of primitives that are known to run as they are configured.
+    Two arguments speed up an incremental run. `departures` maps a clone ID to the instances that need actions, and the
+    clone's other instances are left out. `confirmed` lists the primitives that are already known to run with their
+    current parameters.
     """
     cluster = Cluster(state, now)
     if departures is not None:

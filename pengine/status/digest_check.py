@@ -1,23 +1,23 @@
-"""Compares the parameters with which an operation ran with those that it would get now."""
+"""Detect configuration changes by comparing an operation's recorded parameter digests with the current ones."""
 
 from __future__ import annotations
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, restart_digest, secure_digest
 from cib.values.scalars import readable_interval
-from pengine.document.name_values import merge_missing
-from pengine.document.state import HistoryEntry, ResourceHistory
-from pengine.run.history_owner import is_same_agent
-from pengine.run.operations import find_operation, operation_meta
-from pengine.run.printed_text import Notice, say
-from pengine.run.relations import OperationDigests
-from pengine.run.resources import evaluate_for, parameters_differ, parameters_on
-from pengine.run.working import Cluster, Node, Resource
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+from pengine.document.nvset_evaluation import merge_missing
 from pengine.status.resource_state import current_node
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import OperationDigests
+from pengine.working_set.history_to_resource import is_same_agent
+from pengine.working_set.operation_settings import find_operation, operation_meta
+from pengine.working_set.resources import evaluate_for, parameters_differ, parameters_on
+from pengine.working_set.simulation_output import Notice, record_output
 
 _HOST_OF_CONTAINER = "#uname"
 
 _NEVER_EQUAL = ""
-"""No digest is empty."""
+"""A value that matches no real digest."""
 
 MATCH, UNKNOWN_DIGEST, MISMATCH, NEEDS_RESTART = 0, 1, 2, 3
 
@@ -25,9 +25,11 @@ MATCH, UNKNOWN_DIGEST, MISMATCH, NEEDS_RESTART = 0, 1, 2, 3
 def current_parameters(
     cluster: Cluster, resource: Resource, task: str, interval_ms: int, node: Node
 ) -> tuple[dict[str, str], bool]:
-    """Return all parameters of an operation now, and whether any of them are the operation's own."""
+    """Return the configured parameters for an operation, and whether any of them come from the `op` rather than the
+    resource.
+    """
     values = dict(parameters_on(cluster, resource, node))
-    name_host(resource, values)
+    resolve_host_address(resource, values)
     operation = find_operation(resource, task, interval_ms, True)
     own = False
     if operation is not None and operation.parameters.sets:
@@ -40,7 +42,7 @@ def current_parameters(
 
 
 def has_floating_address(cluster: Cluster, resource: Resource) -> bool:
-    """Say whether a bundle's connection goes to whatever host its container is on."""
+    """Return whether a resource is a bundle's remote connection whose address is whichever node hosts the container."""
     return (
         resource.is_connection
         and resource.launcher is not None
@@ -48,8 +50,8 @@ def has_floating_address(cluster: Cluster, resource: Resource) -> bool:
     )
 
 
-def name_host(resource: Resource, values: dict[str, str]) -> None:
-    """Put the host of the container where a bundle's connection has no address of its own."""
+def resolve_host_address(resource: Resource, values: dict[str, str]) -> None:
+    """Replace the placeholder address of a bundle connection with the name of its container's host."""
     if values.get("addr") != _HOST_OF_CONTAINER or resource.launcher is None:
         return
     host = resource.launcher.placement.assigned or current_node(resource.launcher)
@@ -58,9 +60,9 @@ def name_host(resource: Resource, values: dict[str, str]) -> None:
 
 
 def compare_digests(cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node) -> int:
-    """Say how the present configuration differs from that of a recorded operation.
+    """Compare a recorded operation with the configuration: return MATCH, MISMATCH, NEEDS_RESTART or UNKNOWN_DIGEST.
 
-    A recurring operation whose failure has expired counts as changed so much that it has to be started anew.
+    A recurring operation whose failure has expired gives NEEDS_RESTART, so that it is rescheduled.
     """
     expired = (resource.id, entry.id) in node.expired_entries
     recorded = _NEVER_EQUAL if expired else entry.restart_digest
@@ -79,7 +81,7 @@ def compare_digests(cluster: Cluster, resource: Resource, entry: HistoryEntry, n
 
 
 def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history: ResourceHistory) -> bool:
-    """Say whether a resource that was started and is monitored got what it would get now, and nothing else changed."""
+    """Return whether a running resource's recorded agent, parameters and monitors all match the configuration."""
     if (
         resource.removed
         or resource.maintenance
@@ -90,7 +92,7 @@ def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history
         return False
     return resource.base_id in cluster.confirmed or all(
         (not entry.interval_ms or find_operation(resource, entry.task, entry.interval_ms, False) is not None)
-        and not _is_different_elsewhere(resource, entry)
+        and not _varies_by_node(resource, entry)
         and compare_digests(cluster, resource, entry, node) == MATCH
         for entry in history.entries
     )
@@ -99,7 +101,10 @@ def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history
 def _digests(
     cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node, *, with_restart: bool
 ) -> OperationDigests:
-    """Calculate the digests, once for all nodes and instances where the parameters are the same."""
+    """Return the digests of an operation's configured parameters.
+
+    The result is cached and shared between nodes and clone instances that have the same parameters.
+    """
     if resource.launcher is not None:
         return _calculate(cluster, resource, entry, node, with_restart=with_restart)
     covered = entry.force_restart if with_restart else None
@@ -107,13 +112,13 @@ def _digests(
     known = cluster.digests.get(key)
     if known is None:
         known = _calculate(cluster, resource, entry, node, with_restart=with_restart)
-        if not _is_different_elsewhere(resource, entry):
+        if not _varies_by_node(resource, entry):
             cluster.digests[key] = known
     return known
 
 
-def _is_different_elsewhere(resource: Resource, entry: HistoryEntry) -> bool:
-    """Say whether an operation may have other parameters on other nodes."""
+def _varies_by_node(resource: Resource, entry: HistoryEntry) -> bool:
+    """Return whether an operation's parameters can differ between nodes."""
     operation = find_operation(resource, entry.task, entry.interval_ms, True)
     return (
         resource.is_fence_device
@@ -134,7 +139,10 @@ def _calculate(
 
 
 def only_secrets_changed(cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node) -> bool:
-    """Say whether a published document, in which secrets are masked, differs from the history in nothing else."""
+    """Return whether the configured parameters differ from those of a recorded operation only in secret values.
+
+    This is expected in a sanitised CIB, whose secrets have been masked.
+    """
     if entry.secure_digest is None or not cluster.sanitized:
         return False
     values, _ = current_parameters(cluster, resource, entry.task, entry.interval_ms, node)
@@ -150,7 +158,7 @@ def only_secrets_changed(cluster: Cluster, resource: Resource, entry: HistoryEnt
     if digest != entry.secure_digest:
         return False
     interval = readable_interval(entry.interval_ms)
-    say(
+    record_output(
         cluster,
         Notice(
             f"Only 'private' parameters to {interval}-interval {entry.task} for {resource.id} on {node.name} changed: "

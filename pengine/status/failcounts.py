@@ -1,4 +1,4 @@
-"""How often a resource has failed on a node, and whether that still counts.
+"""Read, expire and clear the fail counts of resources.
 
 Source: Pacemaker Explained, "Failure counts".
 """
@@ -9,21 +9,21 @@ import msgspec
 
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import INFINITY, add_scores, leading_integer, milliseconds_to_seconds, score_or
-from pengine.document.state import HistoryEntry
-from pengine.run.actions import operation_key, request
-from pengine.run.working import Action, Cluster, Node, Resource
-from pengine.vocabulary import BUNDLE
+from pengine.constants import BUNDLE
+from pengine.document.cluster_state import HistoryEntry
+from pengine.working_set.action_creation import operation_key, request
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 class FailCount(msgspec.Struct):
-    """A sum of failures and the time of the last one (0: unknown)."""
+    """A fail count and the time of the last failure, which is 0 if unknown."""
 
     count: int
     last: int
 
 
 def raw_failcount(resource: Resource, node: Node) -> FailCount:
-    """Return all failures of a primitive on a node, as the node's attributes tell."""
+    """Return a primitive's total fail count from a node's attributes, including expired failures."""
     name = resource.history_id or resource.id
     anonymous = not resource.settings.unique
     if anonymous:
@@ -52,10 +52,13 @@ def failcount(
     with_launched: bool = False,
     entry: HistoryEntry | None = None,
 ) -> FailCount:
-    """Return the failures of a primitive on a node; effective ones leave out what has expired.
+    """Return a primitive's fail count on a node.
 
-    Those of what it launches are its own where they drive it away, not where failures are forgotten. While the history
-    is read, only the `entry` that is looked at can say that failures never expire; later any can.
+    If `effective` is true, expired failures are excluded. Failures do not expire if an operation with `on-fail=block`
+    has failed. To check for that, only the history entry `entry` is examined if it is given.
+
+    If `with_launched` is true, the failures of resources that run inside the primitive, such as a container, are
+    included. They count towards its migration threshold.
     """
     total = raw_failcount(resource, node)
     if (
@@ -81,7 +84,10 @@ def _is_bundle_container(resource: Resource) -> bool:
 
 
 def _blocked_failure(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry | None) -> bool:
-    """Say whether an operation with a literal on-fail="block" has failed here: a certain one, or any."""
+    """Return whether an operation with an explicit on-fail=block has failed on a node.
+
+    Only the history entry `entry` is checked if it is given, and otherwise the resource's whole history.
+    """
     blocking = [
         operation for operation in resource.definition.operations if operation.attributes.get("on-fail") == "block"
     ]
@@ -105,7 +111,7 @@ def _blocked_failure(cluster: Cluster, resource: Resource, node: Node, entry: Hi
 
 
 def expected_rc(entry: HistoryEntry) -> int:
-    """Return the exit code that the operation's transition expected; -1 where that is unknown."""
+    """Return the exit code that the transition expected for an operation, or -1 if it is unknown."""
     if entry.transition_key is None:
         return -1
     parts = entry.transition_key.split(":", 3)
@@ -116,21 +122,21 @@ def expected_rc(entry: HistoryEntry) -> int:
 
 
 def clear_failcount(cluster: Cluster, resource: Resource, node: Node, reason: str) -> Action:
-    """Ask that the failures of a resource on a node be forgotten."""
+    """Schedule an action that clears a resource's fail count on a node."""
     action = request(cluster, resource, operation_key(resource.id, "clear_failcount"), "clear_failcount", node, False)
     action.meta["op_no_wait"] = "true"
     cluster.clear_failcounts.add((resource.id, node.index))
-    cluster.announce(f"failures of {resource.id} on {node.name} are forgotten: {reason}")
+    cluster.announce(f"failures of {resource.id} on {node.name} will be cleared: {reason}")
     return action
 
 
-def is_being_forgotten(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Say whether the failures of a resource on a node are to be forgotten, as far as was decided by now."""
+def is_being_cleared(cluster: Cluster, resource: Resource, node: Node) -> bool:
+    """Return whether this run has already scheduled the clearing of a resource's fail count on a node."""
     return (resource.id, node.index) in cluster.clear_failcounts
 
 
 def reaches_threshold(cluster: Cluster, resource: Resource, node: Node) -> int:
-    """Return the number of failures where it reaches the migration threshold, else 0."""
+    """Return the fail count if it has reached migration-threshold, otherwise 0."""
     if resource.settings.threshold == 0 or resource.found.failure_ignored:
         return 0
     count = failcount(cluster, resource, node, effective=True, with_launched=True).count

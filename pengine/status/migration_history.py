@@ -1,37 +1,30 @@
-"""What the history of a live migration says about where a resource is now.
+"""Determine from the operation histories where a resource is after a live migration.
 
-A migration is a departure (`migrate_to`) on one node and an arrival (`migrate_from`) on another. Either may be missing,
-pending, failed, or left from an earlier journey. What came first is told by one node's call numbers and by one
-controller's decisions, never by two machines' clocks:
+A migration consists of `migrate_to` on the source (the departure) and `migrate_from` on the target (the arrival).
+Either entry may be missing, pending, failed, or left over from an earlier migration. Entries are ordered by the call
+ids of one node or the transition numbers of one controller, never by the clocks of two nodes. The rules are:
 
-- An arrival is over with the next stop or departure on its node.
-- A departure is *answered* when the target has confirmed the arrival since, or that nothing is there.
-- An announcement (`pengine.transition.announcements`) is answered by whatever is ordered next on its node, but for an
-  *early stop*: one that could not wait for the fencing of the source.
-- Both histories may be gone. So whatever lost node may have a guest may be sending it: a probe waits for its fencing,
-  or is an *early probe*, which is made again.
+- A `migrate_from` is superseded by the next stop or `migrate_to` on its node.
+- A `migrate_to` is *resolved* once the target has confirmed either that the resource arrived or that it is not there.
+- An announcement (see `pengine.transition.migration_announcements`) is resolved by the next operation that the DC
+  requests on its node. The exception is an *early stop*: a stop that could not wait for the source to be fenced.
+- Both histories may be lost, so any lost node that may be running the resource may also be migrating it. A probe
+  therefore waits for that node to be fenced. If it cannot wait, it is an *early probe* and is repeated later.
 
-Where nothing proves an answer, the resource may be on the target: see `settle_possible_arrivals`.
+Unless a migration is provably resolved, the resource may be on the target. See `resolve_possible_arrivals`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ipc.notice import state_topic
-from pengine.document.state import HistoryEntry
-from pengine.run.actions import can_fence, fence_node
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.history_order import compare_decisions, compare_entries, is_unordered, sort_entries
+from ipc.status_notices import state_topic
+from pengine.constants import STARTED, STOPPED
+from pengine.document.cluster_state import HistoryEntry
+from pengine.status.operation_history_order import compare_entries, compare_transitions, is_self_initiated, sort_entries
 from pengine.status.resource_state import add_running, fence_if_offline
-from pengine.vocabulary import (
-    STARTED,
-    STOPPED,
-)
+from pengine.working_set.action_creation import can_fence, fence_node
+from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 _CHANGES = frozenset({"start", "stop", "migrate_to", "migrate_from"})
 _PENDING = -1
@@ -40,86 +33,86 @@ _RC_NOT_RUNNING, _RC_UNKNOWN = 7, 193
 Entries = Sequence[HistoryEntry]
 
 
-class _Journey:
-    """A departure, and what the histories of both nodes say of it."""
+class _Migration:
+    """A `migrate_to` entry and the related history on its source and target nodes."""
 
     def __init__(self, cluster: Cluster, resource: Resource, source: Node, departure: HistoryEntry) -> None:
         name = (departure.migrate_target or "").lower()
         self.source = source
         self.target = cluster.node_by_name.get(name)
         self.departure = departure
-        self.there = _entries(cluster, resource, name)
+        self.target_entries = _entries(cluster, resource, name)
         self.since = _changes_after(_entries(cluster, resource, source.name_lower), departure)
-        """What the source has done since."""
-        arrivals = [each for each in self.there if _is_step(each, "migrate_from", source.name_lower, name)]
+        """The entries on the source that changed the resource's state after the `migrate_to`."""
+        arrivals = [each for each in self.target_entries if _is_step(each, "migrate_from", source.name_lower, name)]
         last = arrivals[0] if len(arrivals) == 1 else None
-        self.answered = self._answer(last, name)
-        """True or False where that is proven, else None."""
+        self.resolved = self._is_resolved(last, name)
+        """Whether the target has confirmed the outcome of the migration, or None if the histories prove neither."""
         self.arrival = last if last is not None and self._is_its_arrival(last) else None
 
-    def _answer(self, arrival: HistoryEntry | None, target: str) -> bool | None:
+    def _is_resolved(self, arrival: HistoryEntry | None, target: str) -> bool | None:
         departure = self.departure
         if any(_is_step(each, "migrate_from", target, self.source.name_lower) for each in self.since):
-            return True  # it has come back from there
-        words = [each for each in self.there if _tells_state(each)]
-        # A decision that did more on the source after the departure was made when that had ended.
-        later = [each for each in self.since if compare_decisions(each, departure) != 0]
+            return True  # the resource has since migrated back from the target
+        words = [each for each in self.target_entries if _establishes_state(each)]
+        # A later transition that acted on the source was computed after the migrate_to had finished.
+        later = [each for each in self.since if compare_transitions(each, departure) != 0]
         for word in (each for each in words if not _is_early(each, self.source.name_lower)):
-            if word is not arrival and (compare_decisions(word, departure) or 0) > 0:
+            if word is not arrival and (compare_transitions(word, departure) or 0) > 0:
                 return True
-            if word is not arrival and any(compare_decisions(word, each) in (0, 1) for each in later):
+            if word is not arrival and any(compare_transitions(word, each) in (0, 1) for each in later):
                 return True
-        if arrival is not None and compare_decisions(arrival, departure) in (0, 1):
-            ends = _changes_after(self.there, arrival)
-            if any(compare_decisions(each, departure) != 0 for each in ends):
+        if arrival is not None and compare_transitions(arrival, departure) in (0, 1):
+            ends = _changes_after(self.target_entries, arrival)
+            if any(compare_transitions(each, departure) != 0 for each in ends):
                 return True
         last = sort_entries(tuple(words))[-1] if words else None
-        if last is None or compare_decisions(last, departure) == -1 or _is_announcement_of(last, departure):
+        if last is None or compare_transitions(last, departure) == -1 or _is_announcement_of(last, departure):
             return False
         return None
 
     def _is_its_arrival(self, arrival: HistoryEntry) -> bool:
-        if compare_decisions(arrival, self.departure) == -1:
+        if compare_transitions(arrival, self.departure) == -1:
             return False
-        return bool(self.answered) or not _changes_after(self.there, arrival)
+        return bool(self.resolved) or not _changes_after(self.target_entries, arrival)
 
     @property
     def is_half_done(self) -> bool:
-        """Whether nothing speaks of more than the departure, so that the arrival may follow."""
+        """Whether only the `migrate_to` has happened, so that the `migrate_from` may still follow."""
         failed = any(
             each.task == "migrate_from" and each.status != _PENDING and not _is_done(each)
-            for each in self.there
-            if self.answered is None
+            for each in self.target_entries
+            if self.resolved is None
         )
-        return not (self.since or failed or _last_word(self.there).task == "migrate_to")
+        return not (self.since or failed or _latest_entry(self.target_entries).task == "migrate_to")
 
     @property
     def target_is_known(self) -> bool:
-        """Whether anything is known of the resource on the target."""
-        return any(each.rc != _RC_UNKNOWN for each in self.there)
+        """Whether the migration's target node has any completed operation result for the resource."""
+        return any(each.rc != _RC_UNKNOWN for each in self.target_entries)
 
 
 def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_to that succeeded on its source."""
+    """Update a resource's state from a successful `migrate_to` on the source node."""
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
-    journey = _Journey(cluster, resource, node, entry)
+    journey = _Migration(cluster, resource, node, entry)
     _wait_for_held_target(cluster, resource, journey)
     arrival, target = journey.arrival, journey.target
     if arrival is not None and _is_done(arrival) and all(_is_being_stopped(each) for each in journey.since):
         _dangle(resource, node)
         return
-    if journey.since and (arrival is not None or journey.answered is not False):
+    if journey.since and (arrival is not None or journey.resolved is not False):
         if arrival is None:
-            _note_unproven(cluster, resource, journey)
+            _record_unconfirmed(cluster, resource, journey)
         return
     resource.found.orig_role = STARTED
-    if target is None or not _is_up(cluster, target) or journey.answered:
-        if not journey.since and _is_made_anew(cluster, resource):
+    if target is None or not _is_up(cluster, target) or journey.resolved:
+        if not journey.since and _is_remote_connection(cluster, resource):
             _dangle(resource, node)
         elif not journey.since:
             _fail_stuck(resource)
-            _note_lost_target(cluster, resource, journey)
+            _record_lost_target(cluster, resource, journey)
     elif arrival is not None and arrival.status != _PENDING:
         _add_target(cluster, resource, target, failed=True)
     elif journey.target_is_known:
@@ -133,17 +126,17 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
 
 
 def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_to that failed: the resource may be on either node."""
+    """Update a resource's state from a failed `migrate_to`, after which it may be active on either node."""
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
     resource.found.orig_role = STARTED
-    journey = _Journey(cluster, resource, node, entry)
+    journey = _Migration(cluster, resource, node, entry)
     _wait_for_held_target(cluster, resource, journey)
     if not journey.since:
-        _note_lost_target(cluster, resource, journey)
-    if journey.since and journey.answered is None:
-        _note_unproven(cluster, resource, journey)
-    elif journey.target_is_known and not journey.answered:
+        _record_lost_target(cluster, resource, journey)
+    if journey.since and journey.resolved is None:
+        _record_unconfirmed(cluster, resource, journey)
+    elif journey.target_is_known and not journey.resolved:
         if journey.target is not None and _is_up(cluster, journey.target):
             _add_target(cluster, resource, journey.target, failed=False)
             cluster.possible_arrivals.append((resource, node.name_lower, journey.target))
@@ -152,7 +145,7 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
 
 
 def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_from that failed: the resource may still be on the source, until something is done there."""
+    """Update a resource's state from a failed `migrate_from`, after which it may still be active on the source."""
     if not _concerns(entry.migrate_target, node) or entry.migrate_source is None:
         return
     resource.found.orig_role = STARTED
@@ -161,33 +154,38 @@ def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, e
     there = _entries(cluster, resource, name)
     if source is None or not _is_up(cluster, source) or all(each.rc == _RC_UNKNOWN for each in there):
         return
-    # The source's own history tells: it has the resource from its last start or arrival to its next stop.
-    last = _last_word(there)
+    # Use the source's own history: the resource is there from its last start or arrival until its next stop.
+    last = _latest_entry(there)
     if _is_step(last, "migrate_to", name, node.name_lower) and last.status != _PENDING:
         add_running(cluster, resource, source, failed=False)
 
 
 def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries: Entries) -> None:
-    """Take in that the last that a node was told of a resource is that it is about to arrive.
+    """Record that a resource may have migrated live to a node, although the node's history shows it as stopped.
 
-    What the node then did by itself has the same names, and is no answer: the resource may have come after that.
+    Just before a live migration, the target runs a probe that records the source and target nodes. This function acts
+    if that probe is the latest entry in the node's history.
+
+    A later stop or probe that the node ran without a request from the DC records the same two nodes, and is treated in
+    the same way. The resource may still have arrived after it.
     """
     if not any(each.migrate_source for each in entries):
         return
-    last = _last_word(entries)
+    last = _latest_entry(entries)
     if _is_early_probe(last):
         if not may_be_sending(cluster, (last.migrate_source or "").lower()):
             cluster.outdated_probes.append((resource, node))
         return
     if _is_early_stop(last) and _is_done(last):
         source = (last.migrate_source or "").lower()
-        # Another stop proves no more while the source may be sending. But without fencing no start waits for that.
+        # Repeating the stop proves nothing while the source may still be migrating. Without fencing, however, a start
+        # does not wait for the source, so the stop is repeated before it.
         may_start = not cluster.options.fencing_enabled and cluster.quorate and resource.settings.target_role != STOPPED
         if may_start or not may_be_sending(cluster, source):
             cluster.possible_arrivals.append((resource, source, node))
         return
-    stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
-    # An arrival that failed counts as active, but for one whose failure has expired: that has stopped nothing.
+    stopped_itself = last.task == "stop" and _is_done(last) and is_self_initiated(last)
+    # A failed migrate_from counts as active until the failure expires. Expiry does not stop the resource.
     expired = cluster.state.as_run and last.task == "migrate_from" and resource.found.orig_role <= STOPPED
     is_open = _found_nothing(last) or stopped_itself or expired
     if is_open and _concerns(last.migrate_target, node) and last.migrate_source:
@@ -195,7 +193,9 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
 
 
 def may_be_sending(cluster: Cluster, source: str) -> bool:
-    """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
+    """Return whether the node `source` may still be migrating resources away, because it is lost and cannot be fenced
+    yet.
+    """
     node = cluster.node_by_name.get(source)
     if node is not None and node.is_remote_kind and cluster.state.as_run:
         # `online` is no evidence here: placement sets it as soon as the connection is planned.
@@ -204,50 +204,53 @@ def may_be_sending(cluster: Cluster, source: str) -> bool:
         return False
     if cluster.options.fencing_enabled:
         return node.unclean and not can_fence(cluster, node)
-    return node.may_go_on_unseen
+    return node.may_be_partitioned
 
 
 def can_resolve_remote_nodes(cluster: Cluster) -> bool:
-    """Return whether the cluster may reconnect or fence an unreachable remote node, so that actions can wait for it."""
+    """Return whether this partition is allowed to reconnect or fence an unreachable remote node.
+
+    This requires quorum or `no-quorum-policy=ignore`. Otherwise, actions that wait for the remote node could never run.
+    """
     return cluster.quorate or cluster.quorum_policy == "ignore"
 
 
 def is_lost(cluster: Cluster, node: Node) -> bool:
-    """Return whether a node is unclean, except for a remote node that a new connection would make clean again."""
+    """Return whether a node is unclean. A remote node that only needs to be reconnected does not count."""
     return node.unclean and not (cluster.state.as_run and node.kind == "remote" and not node.seen)
 
 
 def _is_up(cluster: Cluster, node: Node) -> bool:
-    """Return whether a node can hold one end of a migration.
+    """Return whether a live migration's source or target node is up.
 
-    A remote or guest node is not `online` until its own history has been read, nor while its connection is being
-    restored. Its recorded membership depends on neither.
+    For a remote or guest node, this uses the membership recorded in the status section. The node's `online` flag is
+    unsuitable, because it is false until the node's history has been read, and while the node is being reconnected.
     """
     return node.online or (cluster.state.as_run and node.is_remote_kind and node.may_run_something)
 
 
-def may_have_guest(node: Node, resource: Resource) -> bool:
-    """Say whether a resource that migrates live is on a lost node, or may be since nobody is known to have it."""
+def may_host_migratable(node: Node, resource: Resource) -> bool:
+    """Return whether a live-migratable resource is active on a node, or may be because its location is unknown."""
     found = resource.found
     if resource.is_connection or not (resource.settings.allow_migrate or found.pending_task == "migrate_to"):
         return False
     return node in found.running_on or not (found.running_on or node.index in found.known_on)
 
 
-def settle_possible_arrivals(cluster: Cluster) -> None:
-    """Deal with the nodes whose history says that a resource is stopped, though it may have migrated to them since.
+def resolve_possible_arrivals(cluster: Cluster) -> None:
+    """Schedule a probe or stop wherever a resource may have arrived by live migration after it was reported as stopped.
 
-    Where it runs elsewhere it most likely has not: it is probed for, which disturbs nothing. Else it is stopped there
-    before it is started anywhere.
+    If the resource is running on another node, it probably did not arrive. The possible target is then only probed,
+    which causes no downtime. Otherwise the resource is stopped on the possible target before it starts anywhere.
     """
     for resource, node in cluster.outdated_probes:
-        _forget(resource, node)
+        _mark_unprobed(resource, node)
     for resource, name, target in cluster.possible_arrivals:
         found, source = resource.found, cluster.node_by_name.get(name)
         if target in found.running_on and found.orig_role <= STOPPED:
-            # Each node by itself says "stopped", which would let it be started without a stop.
+            # Both histories show the resource as stopped, which would allow a start without a prior stop.
             found.orig_role = STARTED
-            if not _is_made_anew(cluster, resource):
+            if not _is_remote_connection(cluster, resource):
                 _fail_stuck(resource)
         if target in found.running_on or target in found.dangling_sources:
             continue
@@ -259,8 +262,8 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
         source_unknown = source is not None and _is_up(cluster, source) and source.index not in found.known_on
         only_lost = bool(found.running_on) and all(is_lost(cluster, node) for node in found.running_on)
         is_elsewhere = bool(found.running_on or source_unknown) and not (only_lost or target.shutdown)
-        if not resource.managed or is_elsewhere or (not found.running_on and _is_made_anew(cluster, resource)):
-            _forget(resource, target)
+        if not resource.managed or is_elsewhere or (not found.running_on and _is_remote_connection(cluster, resource)):
+            _mark_unprobed(resource, target)
         elif found.running_on:
             found.dangling_sources.append(target)
         else:
@@ -272,53 +275,72 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
             fence_if_offline(cluster, resource, target)
 
 
-def _is_made_anew(cluster: Cluster, resource: Resource) -> bool:
-    """A machine's connection does not fail by a move that broke off: that would say that no member reaches it."""
+def _is_remote_connection(cluster: Cluster, resource: Resource) -> bool:
+    """Return whether a resource is the connection to a remote node.
+
+    After an aborted migration, a connection is re-established rather than marked as failed. A failure would wrongly
+    indicate that the remote node is unreachable.
+    """
     return cluster.state.as_run and resource.is_connection and resource.launcher is None
 
 
 def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target: Node) -> bool:
-    """A probe would take the place of the early stop, which is all that has the target looked at again."""
+    """Return whether to postpone probing a live migration's target until the lost source node is fenced or returns.
+
+    Until then, the resource can still arrive, so a probe would prove nothing. The probe would also overwrite the
+    history entry that makes the scheduler check the target later.
+    """
     there = _entries(cluster, resource, target.name_lower)
-    return bool(there) and _is_early(_last_word(there), source) and may_be_sending(cluster, source)
+    return bool(there) and _is_early(_latest_entry(there), source) and may_be_sending(cluster, source)
 
 
-def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    """The source is done with a departure: keep its target in mind, unless that has answered or needs no reminder."""
+def _record_unconfirmed(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
+    """Record that a resource may be on a live migration's target, although the target never confirmed its arrival.
+
+    This applies if the source node has completed further operations since its `migrate_to`.
+    """
     target = journey.target
-    if journey.answered or target is None or not _is_up(cluster, target) or not journey.target_is_known:
+    if journey.resolved or target is None or not _is_up(cluster, target) or not journey.target_is_known:
         return
-    if _says_stopped(_last_word(journey.there)) and any(each.status != _PENDING for each in journey.since):
+    if _shows_stopped(_latest_entry(journey.target_entries)) and any(each.status != _PENDING for each in journey.since):
         cluster.possible_arrivals.append((resource, journey.source.name_lower, target))
 
 
-def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    """A member that is held back until its reset is over is neither probed nor lost, and may have the resource."""
+def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
+    """Treat a resource as unmanaged while the target of its live migration is waiting to rejoin the cluster.
+
+    A node is kept waiting while a fence device may still reset it. It may be running the resource, but can be neither
+    probed nor treated as lost.
+    """
     target = journey.target
-    if cluster.state.as_run and target is not None and target.pending and not journey.answered and resource.managed:
+    if cluster.state.as_run and target is not None and target.pending and not journey.resolved and resource.managed:
         resource.managed = False
         cluster.note(
-            f"{resource.id} is left alone until {target.name} takes part: it may have migrated there",
+            f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there",
             topic=state_topic(resource.id),
         )
 
 
-def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    if journey.target is not None and journey.target.unclean and not journey.answered:
+def _record_lost_target(cluster: Cluster, resource: Resource, journey: _Migration) -> None:
+    if journey.target is not None and journey.target.unclean and not journey.resolved:
         cluster.possible_arrivals.append((resource, journey.source.name_lower, journey.target))
 
 
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
-    """A target is gone. Where the resource was sent there only its fencing stops it, and even a restart on the source
-    has to wait for that. For one that is fenced anyway the doubt is enough, and so is an early stop: the source's
-    history may be gone."""
+    """Request the fencing of the offline node `target` if a resource may have migrated live to it.
+
+    Only fencing can stop the resource there, so even a restart on the source node must wait for the fencing.
+
+    Normally the source's history must show the migration. Because that history can be lost, a migration is also assumed
+    if the target is unclean, or if the target last stopped the resource before the source could be fenced.
+    """
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
-        and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_last_word(there), each)))
+        and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_latest_entry(there), each)))
         for each in here
     )
-    stopped_early = bool(there) and _is_early_stop(_last_word(there))
+    stopped_early = bool(there) and _is_early_stop(_latest_entry(there))
     if (
         (sent or stopped_early or (target.unclean and cluster.state.as_run))
         and resource.managed
@@ -329,8 +351,8 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
         resource.found.dangling_sources.append(target)
 
 
-def _forget(resource: Resource, node: Node) -> None:
-    """Take back that it is known whether a resource is active on a node."""
+def _mark_unprobed(resource: Resource, node: Node) -> None:
+    """Mark a resource's state on a node as unknown, so that it is probed again."""
     current: Resource | None = resource
     while current is not None:
         current.found.known_on.pop(node.index, None)
@@ -338,10 +360,10 @@ def _forget(resource: Resource, node: Node) -> None:
 
 
 def _add_target(cluster: Cluster, resource: Resource, target: Node, *, failed: bool) -> None:
-    """Note that the resource may have arrived.
+    """Mark a resource as active on the target node of its live migration.
 
-    What the target itself knows may be no more than that nothing ran there, and was passed over then: now it counts
-    for whether the configuration has changed.
+    Also make sure that its history on that node is checked for configuration changes. The history may have been skipped
+    earlier because it showed the resource as stopped.
     """
     history = cluster.history(resource.id, target.name_lower)
     if (
@@ -358,7 +380,7 @@ def _concerns(name: str | None, node: Node) -> bool:
 
 
 def _dangle(resource: Resource, node: Node) -> None:
-    """The migration is complete, but the source has not been stopped yet."""
+    """Record a completed migration whose source still needs a stop (a dangling migration)."""
     resource.found.orig_role = STOPPED
     resource.found.dangling_sources.append(node)
     resource.found.migration_source = node
@@ -371,26 +393,33 @@ def _fail_stuck(resource: Resource) -> None:
 
 
 def _entries(cluster: Cluster, resource: Resource, node: str) -> Entries:
-    """Return what happened on a node of that name, known or not any more, under the resource's own id.
+    """Return a resource's history entries on the named node, even if that node is no longer configured.
 
-    Anonymous instances, whose history goes by another name, have no departures to be judged.
+    The result is empty for an anonymous clone instance, whose history is stored under another name.
     """
     history = cluster.history(resource.id, node)
     return () if history is None else history.entries
 
 
-def _last_word(entries: Entries) -> HistoryEntry:
-    """Return the newest of a node's entries, of which there is one; that of a recurring operation if all are."""
+def _latest_entry(entries: Entries) -> HistoryEntry:
+    """Return the newest non-recurring entry, or the newest entry if all are recurring. `entries` must not be empty."""
     return sort_entries(tuple(each for each in entries if not each.interval_ms) or tuple(entries))[-1]
 
 
 def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
-    """Return what is newer on a node than one of its entries, and tells another state."""
-    return [each for each in entries if _tells_state(each) and compare_entries(each, reference) > 0]
+    """Return the history entries that are newer than the entry `reference` and show whether the resource is running.
+
+    All entries must come from the same node.
+    """
+    return [each for each in entries if _establishes_state(each) and compare_entries(each, reference) > 0]
 
 
-def _tells_state(entry: HistoryEntry) -> bool:
-    """A probe is written in the place of a stop, and then stands for it."""
+def _establishes_state(entry: HistoryEntry) -> bool:
+    """Return whether a history entry shows whether the resource is running.
+
+    That is true of a start, a stop and a migration step. It is also true of a probe that found the resource stopped,
+    whose entry may have overwritten a stop.
+    """
     return entry.task in _CHANGES or _found_nothing(entry)
 
 
@@ -400,11 +429,15 @@ def _is_step(entry: HistoryEntry, task: str, source: str, target: str) -> bool:
 
 
 def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
-    return entry.task == "monitor" and bool(entry.migrate_target) and compare_decisions(entry, departure) == 0
+    return entry.task == "monitor" and bool(entry.migrate_target) and compare_transitions(entry, departure) == 0
 
 
 def _is_early_stop(entry: HistoryEntry) -> bool:
-    """Pacemaker's stops may keep the names of an earlier journey, but always both."""
+    """Return whether a history entry is a stop that ran while an unfenced node could still migrate the resource here.
+
+    Such a stop is recorded with `migrate_source` but without `migrate_target`. Stops recorded by Pacemaker cannot be
+    confused with it, because they have either both attributes or neither.
+    """
     return entry.task == "stop" and bool(entry.migrate_source) and not entry.migrate_target
 
 
@@ -413,7 +446,9 @@ def _is_early_probe(entry: HistoryEntry) -> bool:
 
 
 def _is_early(entry: HistoryEntry, source: str) -> bool:
-    """Whether the resource may have come from that node after this."""
+    """Return whether the stop or probe `entry` is inconclusive, because a live migration from `source` could finish
+    later.
+    """
     return _is_early_stop(entry) or (_is_early_probe(entry) and (entry.migrate_source or "").lower() == source)
 
 
@@ -421,7 +456,7 @@ def _is_done(entry: HistoryEntry) -> bool:
     return entry.rc == 0 and entry.status == 0
 
 
-def _says_stopped(entry: HistoryEntry) -> bool:
+def _shows_stopped(entry: HistoryEntry) -> bool:
     return _found_nothing(entry) or (entry.task == "stop" and _is_done(entry))
 
 

@@ -1,4 +1,4 @@
-"""What one recorded operation says: whether it succeeded, and what follows for the resource.
+"""Interpret the result of a recorded operation and update the resource's state.
 
 Source: Pacemaker Explained, "OCF return codes" and "on-fail".
 """
@@ -6,27 +6,7 @@ Source: Pacemaker Explained, "OCF return codes" and "on-fail".
 from __future__ import annotations
 
 from cib.values.scalars import milliseconds_to_seconds
-from pengine.document.state import HistoryEntry, ResourceHistory
-from pengine.run.actions import can_fence, fence_action, order_actions, request_task
-from pengine.run.ledger import ban, ban_everywhere, fresh_banned_table
-from pengine.run.operations import find_operation, on_fail, operation_meta, role_after_failure
-from pengine.run.relations import (
-    FailedOperation,
-)
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.digest_check import MATCH, UNKNOWN_DIGEST, compare_digests, has_floating_address
-from pengine.status.failcounts import clear_failcount, expected_rc, failcount
-from pengine.status.migration_history import (
-    is_lost,
-    read_failed_migrate_from,
-    read_failed_migrate_to,
-    read_migrate_to,
-)
-from pengine.vocabulary import (
+from pengine.constants import (
     BAN,
     BLOCK,
     BUNDLE,
@@ -42,13 +22,27 @@ from pengine.vocabulary import (
     UNKNOWN,
     UNPROMOTED,
 )
+from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+from pengine.status.digest_check import MATCH, UNKNOWN_DIGEST, compare_digests, has_floating_address
+from pengine.status.failcounts import clear_failcount, expected_rc, failcount
+from pengine.status.migration_history import (
+    is_lost,
+    read_failed_migrate_from,
+    read_failed_migrate_to,
+    read_migrate_to,
+)
+from pengine.working_set.action_creation import can_fence, fence_action, order_actions, request_task
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import FailedOperation
+from pengine.working_set.operation_settings import find_operation, on_fail, operation_meta, role_after_failure
+from pengine.working_set.score_change_log import ban, ban_everywhere, fresh_banned_table
 
-# How an operation ended, as the executor says it
+# Execution statuses, reported by the executor
 PENDING, DONE, CANCELLED, TIMED_OUT, NOT_SUPPORTED, ERROR = -1, 0, 1, 2, 3, 4
 ERROR_HARD, ERROR_FATAL, NOT_INSTALLED, NOT_CONNECTED, INVALID = 5, 6, 7, 8, 9
 NO_FENCE_DEVICE, NO_SECRETS = 10, 11
 
-# What the agent said
+# OCF exit codes, returned by the agent
 RC_OK, RC_INVALID, RC_UNIMPLEMENTED, RC_NO_RIGHTS, RC_NOT_INSTALLED, RC_NOT_CONFIGURED = 0, 2, 3, 4, 5, 6
 RC_NOT_RUNNING, RC_PROMOTED, RC_FAILED_PROMOTED, RC_DEGRADED, RC_DEGRADED_PROMOTED = 7, 8, 9, 190, 191
 
@@ -58,14 +52,14 @@ _NEVER_EXPIRED_RESULTS = frozenset({RC_OK, RC_NOT_RUNNING, RC_PROMOTED, RC_DEGRA
 
 
 def is_masked_probe_failure(entry: HistoryEntry) -> bool:
-    """Say whether a probe failed because the software is missing, which means "not running here"."""
+    """Return whether a probe failed in a way that implies "not running", such as missing software."""
     if entry.task != "monitor" or entry.interval_ms:
         return False
     return entry.rc in (RC_NOT_INSTALLED, RC_INVALID) or entry.status == NOT_INSTALLED
 
 
 class OperationReader:
-    """Reads the operations of one resource on one node in order; keeps what they add up to."""
+    """Processes the history entries of one resource on one node in order, and accumulates the resulting state."""
 
     __slots__ = ("cluster", "expected", "history", "last_failure", "node", "rc", "reaction", "resource", "status")
 
@@ -75,14 +69,14 @@ class OperationReader:
         self.node = node
         self.history = history
         self.reaction = IGNORE
-        """The worst consequence of failures that no later success has cleared."""
+        """The most severe on-fail policy among the failures that no later success has cleared."""
         self.last_failure: HistoryEntry | None = None
         self.rc = 0
         self.status = DONE
         self.expected = -1
 
     def read(self, entry: HistoryEntry) -> None:
-        """Take in the next operation."""
+        """Process the next history entry."""
         if entry.task not in _RELEVANT or entry.rc is None or not 0 <= entry.rc <= 255:
             return
         if entry.status is None or not PENDING <= entry.status <= NO_SECRETS or entry.status == CANCELLED:
@@ -91,12 +85,12 @@ class OperationReader:
         masked = is_masked_probe_failure(entry) and not _in_bundle(self.resource)
         expired = self._is_expired(entry)
         self._remap(entry, masked, expired)
-        if expired and self._is_void_by_age(entry, masked):
+        if expired and self._handle_expired(entry, masked):
             return
         if masked:
             self._succeed(entry, self.rc, masked)
             self._record(entry)
-            ban(self.cluster, self._banned_with(), self.node, "masked-probe-failure", entry.id)
+            ban(self.cluster, self._ban_target(), self.node, "masked-probe-failure", entry.id)
             return
         if self.status == PENDING:
             self._read_pending(entry)
@@ -105,16 +99,19 @@ class OperationReader:
         else:
             self._fail(entry)
 
-    def _banned_with(self) -> Resource:
-        """Return what a hard failure bans: all instances of an anonymous clone fail alike."""
+    def _ban_target(self) -> Resource:
+        """Return the resource to ban from the node after a hard failure.
+
+        This is the failed resource, or its whole clone if it is an instance of an anonymous clone.
+        """
         return self.resource if self.resource.settings.unique else self.resource.top()
 
     def _record(self, entry: HistoryEntry) -> None:
-        if not self.node.online:  # what happened there is over, whatever it was
+        if not self.node.online:  # failures on offline nodes are not reported
             return
         known = (entry.key, self.node.index)
         if known in self.cluster.failed_keys:
-            return  # a failure may stand twice in the history: as the last operation, and as the last failure
+            return  # a failure can appear twice: as the last operation and as the last failure
         self.cluster.failed_keys.add(known)
         failed = FailedOperation(self.resource.id, self.node, entry)
         self.cluster.failed_operations.append(failed)
@@ -122,7 +119,7 @@ class OperationReader:
     def _set_active(self) -> None:
         self.resource.found.orig_role = UNPROMOTED if self.resource.top().settings.promotable else STARTED
 
-    # Age
+    # Expiry
 
     def _is_expired(self, entry: HistoryEntry) -> bool:
         cluster, resource, node = self.cluster, self.resource, self.node
@@ -144,11 +141,11 @@ class OperationReader:
                 left = failcount(cluster, resource, node, effective=True, entry=entry)
                 expired = expired and left.count == 0
                 if expired:
-                    reason = "it expired"
+                    reason = "failure-timeout has expired"
                 elif left.last > 0:
                     cluster.context.note_recheck(left.last + timeout_s + 1)
             elif expired and is_last_failure and resource.settings.reconnect_interval_ms:
-                reason = "reconnect interval is set"
+                reason = "reconnect_interval has elapsed"
         unexplained = reason is None and not expired and is_last_failure
         if (
             unexplained
@@ -171,9 +168,13 @@ class OperationReader:
                 fencing = fence_action(self.cluster, remote, None, True, None)
                 order_actions(fencing, action, FIRST_IMPLIES_THEN)
 
-    def _is_void_by_age(self, entry: HistoryEntry, masked: bool) -> bool:
-        """Deal with an expired result; True where nothing more is to be learned from it."""
-        if masked and entry.rc != self.expected:  # what the agent said, not what is made of it: it is probed again
+    def _handle_expired(self, entry: HistoryEntry, masked: bool) -> bool:
+        """Process an operation result whose `failure-timeout` has expired.
+
+        Return True if the caller can skip the result.
+        """
+        # Compare the original exit code, not the remapped one, so that the resource is probed again.
+        if masked and entry.rc != self.expected:
             if self.resource.found.orig_role <= STOPPED:
                 self.resource.found.orig_role = UNKNOWN
             return True
@@ -181,7 +182,7 @@ class OperationReader:
             return False
         if entry.interval_ms == 0:
             if self._is_unresolved_stop(entry):
-                # Time does not stop a resource. Only the block or the fencing expires, and the stop is repeated.
+                # Expiry does not stop the resource. It only lifts the block or the fencing, so repeat the stop.
                 self.reaction = max(self.reaction, RESTART)
                 if self.resource.found.orig_role < STARTED:
                     self._set_active()
@@ -192,13 +193,16 @@ class OperationReader:
         return False
 
     def _is_unresolved_stop(self, entry: HistoryEntry) -> bool:
-        """Return whether a failure is a stop that is not ignored, and no later result shows the resource's state."""
+        """Return whether a history entry is a failed stop after which the resource may still be running.
+
+        Return False if the failure is configured to be ignored, or if a later result shows the resource's state.
+        """
         if not self.cluster.state.as_run or entry.task != "stop" or self.resource.is_connection:
             return False
         is_last = all(each.call_id <= entry.call_id for each in self.history.entries)
         return is_last and self.status != PENDING and self._on_fail(entry) not in (IGNORE, RESTART_CONTAINER)
 
-    # Meaning
+    # Interpreting exit codes
 
     def _remap(self, entry: HistoryEntry, masked: bool, expired: bool) -> None:
         resource = self.resource
@@ -278,7 +282,7 @@ class OperationReader:
             resource.locate(self.node)
 
     def _succeed(self, entry: HistoryEntry, rc: int, masked: bool) -> None:
-        """Take an operation for one that ended with `rc` and did what it should."""
+        """Update the resource's state for an operation that is treated as successful with exit code `rc`."""
         resource = self.resource
         clears = False
         if rc == RC_NOT_INSTALLED or masked:
@@ -334,8 +338,8 @@ class OperationReader:
         fail_role = role_after_failure(resource, entry.task, reaction)
         if self.status == NOT_INSTALLED:
             reaction = BAN if reaction == IGNORE else reaction
-            self._take_failure(entry, reaction, fail_role)
-            ban(cluster, self._banned_with(), self.node, "not-installed", entry.id)
+            self._apply_failure(entry, reaction, fail_role)
+            ban(cluster, self._ban_target(), self.node, "not-installed", entry.id)
             return
         if reaction == IGNORE or (reaction == RESTART_CONTAINER and entry.task == "stop"):
             self._succeed(entry, self.expected, False)
@@ -344,13 +348,13 @@ class OperationReader:
             if reaction == RESTART_CONTAINER and self.reaction <= RESTART:
                 self.reaction = reaction
             return
-        self._take_failure(entry, reaction, fail_role)
+        self._apply_failure(entry, reaction, fail_role)
         if self.status == ERROR_HARD:
-            ban(cluster, self._banned_with(), self.node, "hard-error", entry.id)
+            ban(cluster, self._ban_target(), self.node, "hard-error", entry.id)
         elif self.status == ERROR_FATAL:
-            ban_everywhere(cluster, self._banned_with(), "fatal-error", entry.id)
+            ban_everywhere(cluster, self._ban_target(), "fatal-error", entry.id)
 
-    def _take_failure(self, entry: HistoryEntry, reaction: int, fail_role: int) -> None:
+    def _apply_failure(self, entry: HistoryEntry, reaction: int, fail_role: int) -> None:
         cluster, resource, node = self.cluster, self.resource, self.node
         self.last_failure = entry
         if self.rc != RC_NOT_INSTALLED or cluster.options.symmetric:
@@ -380,7 +384,7 @@ class OperationReader:
         if fail_role != STARTED and resource.placement.next_role < fail_role:
             resource.placement.next_role = fail_role
         if fail_role == STOPPED:
-            fresh_banned_table(cluster, self._banned_with(), "on-fail", entry.id)
+            fresh_banned_table(cluster, self._ban_target(), "on-fail", entry.id)
 
 
 def _in_bundle(resource: Resource) -> bool:

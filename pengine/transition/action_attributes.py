@@ -1,28 +1,17 @@
-"""Describes an action as the controller needs it: keys, places, parameters and settings."""
+"""Convert a scheduled action to its graph form, with the keys, nodes and attributes that the controller needs."""
 
 from __future__ import annotations
 
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import is_name
 from pengine import graph
-from pengine.run.actions import notify_key, operation_key
-from pengine.run.fencing_words import told_reason
-from pengine.run.resources import parameters_on
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.digest_check import name_host
+from pengine.constants import BUNDLE, CLONE, KIND_NAMES, PRIMITIVE, PSEUDO
+from pengine.status.digest_check import resolve_host_address
 from pengine.status.resource_state import current_node
-from pengine.vocabulary import (
-    BUNDLE,
-    CLONE,
-    KIND_NAMES,
-    PRIMITIVE,
-    PSEUDO,
-)
+from pengine.working_set.action_creation import notify_key, operation_key
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.fencing_reasons import detailed_fencing_reason
+from pengine.working_set.resources import parameters_on
 
 _CRM_EVENTS = frozenset({"do_shutdown", "clear_failcount", "lrm_delete"})
 
@@ -31,11 +20,11 @@ MAINTENANCE_TASK = "maintenance_nodes"
 
 
 def maintenance_changes(cluster: Cluster) -> list[tuple[str, str]]:
-    """Return (node id, "1" or "0") of remote and guest nodes whose maintenance is not as last recorded."""
+    """Return (node id, "1" or "0") for each remote or guest node whose maintenance state has changed."""
     changes: list[tuple[str, str]] = []
     for node in cluster.nodes:
         if not node.is_remote_kind or not node.history_unpacked:
-            continue  # nothing is known of a node that can't be reached
+            continue  # the state of an unreachable node is unknown
         recorded = node.status_attributes.get("node_in_maintenance", "0") not in ("", "0")
         if node.maintenance != recorded:
             changes.append((node.id, "1" if node.maintenance else "0"))
@@ -43,7 +32,7 @@ def maintenance_changes(cluster: Cluster) -> list[tuple[str, str]]:
 
 
 def describe_action(cluster: Cluster, action: Action) -> graph.Action:
-    """Return the action as it stands in the graph."""
+    """Return the representation of an action in the transition graph."""
     pseudo = bool(action.flags & PSEUDO)
     if action.task == "stonith":
         kind = graph.PSEUDO_EVENT if pseudo else graph.CRM_EVENT
@@ -72,7 +61,7 @@ def describe_action(cluster: Cluster, action: Action) -> graph.Action:
     _add_attributes(cluster, described, action, meta)
     described.downed = _downed(cluster, action)
     if action.task == "stonith" and node is not None and action.reason is not None:
-        described.reason = told_reason(cluster, node, action.reason)
+        described.reason = detailed_fencing_reason(cluster, node, action.reason)
     if action.task == MAINTENANCE_TASK:
         described.maintenance = maintenance_changes(cluster)
     return described
@@ -115,7 +104,7 @@ def _add_shutdown_lock(described: graph.Action, resource: Resource, action: Acti
 
 
 def _router(action: Action, node: Node) -> str | None:
-    """Return the node through which a remote or guest node is reached."""
+    """Return the cluster node through which an action is sent to a remote or guest node."""
     if not node.is_remote_kind or action.task == "stonith" or node.connection is None:
         return None
     connection = node.connection
@@ -142,7 +131,7 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
     if resource is not None and (action.node is not None or resource.kind == PRIMITIVE):
         for name, value in parameters_on(cluster, resource, action.node).items():
             attributes.setdefault(name, value)
-        name_host(resource, attributes)
+        resolve_host_address(resource, attributes)
     for name, value in meta.items():
         if "#" in name or ":" in name:
             continue
@@ -152,7 +141,7 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
         _add_guest_meta(attributes, resource, action)
         if cluster.state.as_run:
             _add_bundle_meta(attributes, resource)
-    # Other names, such as those that begin with a digit, can't be attributes in the graph.
+    # Names that are not valid in XML, such as those that begin with a digit, cannot be attributes in the graph.
     elsewhere = [name for name in attributes if not (name.isidentifier() or is_name(name))]
     if elsewhere:
         described.parameters = [(name, attributes.pop(name)) for name in sorted(elsewhere)]
@@ -202,8 +191,8 @@ def _add_clone_meta(attributes: dict[str, str], clone: Resource) -> None:
             attributes[f"CRM_meta_{prefix}_node_max"] = str(clone.settings.promoted_node_max)
 
 
-_WHILE_THERE = frozenset({"stop", "stopped", "demote", "demoted"})
-_ONCE_THERE = frozenset({"start", "running", "monitor", "promote", "promoted"})
+_TASKS_ON_CURRENT_HOST = frozenset({"stop", "stopped", "demote", "demoted"})
+_TASKS_ON_ASSIGNED_HOST = frozenset({"start", "running", "monitor", "promote", "promoted"})
 
 
 def _add_guest_meta(attributes: dict[str, str], resource: Resource, action: Action) -> None:
@@ -215,9 +204,9 @@ def _add_guest_meta(attributes: dict[str, str], resource: Resource, action: Acti
         task = action.meta.get("notify_operation", task)
     launcher = node.connection.launcher
     host: Node | None = None
-    if task in _WHILE_THERE:
+    if task in _TASKS_ON_CURRENT_HOST:
         host = current_node(launcher)
-    elif task in _ONCE_THERE:
+    elif task in _TASKS_ON_ASSIGNED_HOST:
         host = launcher.placement.assigned
     if host is not None:
         target = resource.meta.get("container-attribute-target")
@@ -233,7 +222,7 @@ def _downed(cluster: Cluster, action: Action) -> list[str] | None:
     if action.task == "stonith" and node is not None:
         if action.meta.get("stonith_action") not in ("off", "reboot"):
             return None
-        # Which guests are there is told by the connections that are active on the node, in the order found.
+        # Fencing also takes down the guest nodes whose connections are active on the target.
         guests = [
             cluster.node_by_name[active.id.lower()].id
             for active in node.running

@@ -1,10 +1,8 @@
-"""The orderings that bundles have by their nature, and their probes."""
+"""The implicit orderings within a bundle, including those of its probes."""
 
 from __future__ import annotations
 
-from pengine.run.actions import find_actions_exact, operation_key, order_tasks, request_ordering
-from pengine.run.working import BundleReplica, Cluster, Node, Resource
-from pengine.vocabulary import (
+from pengine.constants import (
     FIRST_IMPLIES_THEN_GRAPHED,
     GUEST_ALLOWED,
     IF_ON_SAME_NODE,
@@ -14,6 +12,8 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST_GRAPHED,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.working_set.action_creation import find_actions_exact, operation_key, order_tasks, request_ordering
+from pengine.working_set.cluster_model import BundleReplica, Cluster, Node, Resource
 
 _PROMOTABLE_PHASES = (
     ("stopped", "start"),
@@ -26,14 +26,16 @@ _PROMOTABLE_PHASES = (
 )
 
 
-def order_bundle_phases(cluster: Cluster, bundle: Resource) -> None:
-    """Ask that what goes down in a promotable bundle is down before anything goes up."""
+def order_promotable_phases(cluster: Cluster, resource: Resource) -> None:
+    """Order the phases of a promotable clone or bundle: demote, stop, start, promote."""
     for first, then in _PROMOTABLE_PHASES:
-        order_tasks(cluster, bundle, first, bundle, then, ORDERED)
+        order_tasks(cluster, resource, first, resource, then, ORDERED)
 
 
 def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) -> None:
-    """Ask for the orderings between a bundle and one of its containers."""
+    """Order a container's start and stop between the pseudo-actions that begin and complete its bundle's start and
+    stop.
+    """
     container = replica.container
     order_tasks(cluster, bundle, "start", container, "start", UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED)
     if replica.child is not None:
@@ -44,7 +46,7 @@ def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) 
 
 
 def order_address(cluster: Cluster, replica: BundleReplica) -> None:
-    """Ask that a container has its address while it runs."""
+    """Order a replica's IP address to start before its container and to stop after it."""
     container = replica.container
     if replica.ip is not None:
         order_tasks(cluster, replica.ip, "start", container, "start", UNRUNNABLE_FIRST_BLOCKS | GUEST_ALLOWED)
@@ -52,7 +54,7 @@ def order_address(cluster: Cluster, replica: BundleReplica) -> None:
 
 
 def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> None:
-    """Ask for the orderings between a bundle and the clone of what runs inside."""
+    """Order each action of the clone inside a bundle between the bundle's pseudo-actions that begin and complete it."""
     tasks = [("start", "running"), ("stop", "stopped")]
     if clone.settings.promotable:
         tasks += [("promote", "promoted"), ("demote", "demoted")]
@@ -62,7 +64,11 @@ def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> 
 
 
 def order_replica_probes(cluster: Cluster, bundle: Resource, replica: BundleReplica, node: Node) -> None:
-    """Order what follows from the probes of a replica's container and connection on a node."""
+    """Order the probes of a bundle replica.
+
+    The replica's container is probed before the other replicas start. The replica's remote connection is probed after
+    its container has started.
+    """
     container = replica.container
     key = operation_key(container.id, "monitor")
     if bundle.settings.clone_node_max == 1 and find_actions_exact(container, key, node):

@@ -1,4 +1,4 @@
-"""Order constraints: which action of which resource waits for which other.
+"""Convert configured order constraints into orderings between actions.
 
 Source: Pacemaker Explained, "Ordering constraints".
 """
@@ -8,15 +8,7 @@ from __future__ import annotations
 import itertools
 
 from cib.values.scalars import is_false, is_true, leading_integer, score_or
-from pengine.document.constraints import OrderDefinition, SetDefinition
-from pengine.run.actions import global_pseudo_action, operation_key, request_ordering
-from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Resource,
-)
-from pengine.vocabulary import (
+from pengine.constants import (
     ASYMMETRIC,
     CLONE,
     FIRST_IMPLIES_THEN,
@@ -27,6 +19,10 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.document.constraints import OrderDefinition, SetDefinition
+from pengine.working_set.action_creation import global_pseudo_action, operation_key, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Resource
+from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
 
 OPTIONAL_KIND, MANDATORY_KIND, SERIALIZE_KIND = "optional", "mandatory", "serialize"
 _ASYMMETRIC_SIDE, _SYMMETRIC_SIDE, _INVERSE_SIDE = 0, 1, 2
@@ -44,7 +40,7 @@ _BLOCKING = frozenset({"start", "promote", "migrate_from"})
 
 
 def unpack_order(cluster: Cluster, definition: OrderDefinition) -> None:
-    """Ask for the orderings that a configured constraint means."""
+    """Queue the orderings between actions that a configured order constraint requires."""
     kind = _kind(definition.kind, definition.score)
     symmetric = _is_symmetric(definition.symmetrical, kind)
     if definition.sets:
@@ -78,7 +74,7 @@ def _kind(text: str | None, score: str | None) -> str:
 
 
 def _is_symmetric(text: str | None, kind: str) -> bool:
-    """Say whether stops happen in the reverse order; for serialised pairs there is no reverse."""
+    """Return whether a constraint also applies in reverse for stops. A Serialize constraint never does."""
     if kind == SERIALIZE_KIND:
         return False
     return text is None or is_true(text)
@@ -121,7 +117,9 @@ def _order_pair(
     inverse_first, inverse_then = _INVERSE.get(first_action), _INVERSE.get(then_action)
     if inverse_first is None or inverse_then is None:
         cluster.note(
-            f"constraint {definition.id}: '{first_action}' has no opposite to order when stopping", definition.id
+            f"constraint {definition.id}: cannot be symmetrical because "
+            f"'{first_action if inverse_first is None else then_action}' has no inverse action",
+            definition.id,
         )
         return
     _order(cluster, definition.id, then, inverse_then, first, inverse_first, _marks(kind, inverse_then, _INVERSE_SIDE))
@@ -150,7 +148,7 @@ def _order(
 
 
 def _minimum_instances(first: Resource, definition: OrderDefinition) -> int:
-    """Return how many instances of a clone are enough; 0 where all that will run are needed."""
+    """Return how many clone instances must be runnable to satisfy an ordering, or 0 if no minimum applies."""
     if first.kind != CLONE:
         return 0
     minimum = leading_integer(first.meta.get("clone-min"))
@@ -258,17 +256,20 @@ def _order_between(
     kind: str,
     side: int,
 ) -> None:
-    """Order everything of one set before everything of the next (for the inverse: the other way round)."""
+    """Order one resource set before another.
+
+    For the reverse direction of a symmetrical constraint, use the opposite actions, such as stop for start.
+    """
     inverse = side == _INVERSE_SIDE
     first_action, then_action = left.action or "start", right.action or "start"
     if inverse:
         first_action = _INVERSE.get(first_action, first_action)
         then_action = _INVERSE.get(then_action, then_action)
-    # Between sets it is what comes after that says whether the impossible blocks.
+    # Between sets, the later action's task determines whether an unrunnable first action blocks it.
     marks = _marks(kind, then_action, side)
     firsts = set_members(cluster, definition.id, left) or []
     thens = set_members(cluster, definition.id, right) or []
-    # When things go down nothing is enough but all of them.
+    # Stops and demotions always wait for the whole set, regardless of require-all.
     if is_false(left.require_all) and first_action not in ("stop", "demote"):
         enough = global_pseudo_action(cluster, f"one-or-more:{left.id}")
         enough.required_before = 1

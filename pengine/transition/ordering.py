@@ -1,42 +1,12 @@
-"""Resolves ordering requests into edges, and lets what is required or impossible spread along them.
+"""Resolve ordering requests into edges, and propagate the required and runnable flags along them.
 
-See docs/design/deciding.md, "Orderings".
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY
-from pengine.placement.colocations import with_this_colocations
-from pengine.placement.node_choice import (
-    assigned_nodes,
-    role_of,
-)
-from pengine.run.actions import (
-    find_actions,
-    newest_action,
-    operation_key,
-    order_actions,
-    request,
-    set_reason,
-    split_key,
-)
-from pengine.run.relations import (
-    OrderingRequest,
-)
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Edge,
-    Node,
-    Resource,
-)
-from pengine.transition.edge_effects import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
-from pengine.transition.effective_flags import COMPLETED_BY, flags_for_ordering
-from pengine.transition.graph_builder import belongs_in_graph, is_input
-from pengine.transition.migration import drop_fallback_stops
-from pengine.transition.probe_orderings import order_probes
-from pengine.transition.remote_orderings import is_dispensable, is_leftover_stop
-from pengine.vocabulary import (
+from pengine.constants import (
     CLONE,
     FIRST_IMPLIES_THEN,
     FIRST_IMPLIES_THEN_GRAPHED,
@@ -54,10 +24,30 @@ from pengine.vocabulary import (
     THEN_CANCELS_FIRST,
     UNPROMOTED,
 )
+from pengine.placement.colocations import with_this_colocations
+from pengine.placement.node_ranking import assigned_nodes, role_of
+from pengine.transition.action_flag_propagation import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
+from pengine.transition.effective_action_flags import COMPLETED_BY, flags_for_ordering
+from pengine.transition.graph_builder import belongs_in_graph, is_input
+from pengine.transition.live_migration import drop_fallback_stops
+from pengine.transition.probe_orderings import order_probes
+from pengine.transition.remote_orderings import is_dispensable, is_leftover_stop
+from pengine.working_set.action_creation import (
+    find_actions,
+    is_ancestor,
+    newest_action,
+    operation_key,
+    order_actions,
+    request,
+    set_reason,
+    split_key,
+)
+from pengine.working_set.cluster_model import Action, Cluster, Edge, Node, Resource
+from pengine.working_set.constraint_types import OrderingRequest
 
 
 def apply_orderings(cluster: Cluster) -> None:
-    """Resolve all requests and settle the flags of all actions."""
+    """Resolve all ordering requests and compute the final flags of all actions."""
     position = 0
     while position < len(cluster.ordering_requests):
         _resolve(cluster, cluster.ordering_requests[position])
@@ -75,8 +65,8 @@ def apply_orderings(cluster: Cluster) -> None:
 
 def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
     first_resource, then_resource = wish.first_resource, wish.then_resource
-    if (first_resource is not None and first_resource.work.resting) or (
-        then_resource is not None and then_resource.work.resting
+    if (first_resource is not None and first_resource.work.settled) or (
+        then_resource is not None and then_resource.work.settled
     ):
         return
     if first_resource is None:
@@ -104,7 +94,7 @@ def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
 
 
 def _ordered_actions(cluster: Cluster, resource: Resource, key: str) -> list[Action]:
-    """Return the actions to which an ordering that names this key applies."""
+    """Return the actions of a resource that an ordering refers to by the operation key `key`."""
     found = _find_by_task(resource, key)
     return [each for each in found if not is_leftover_stop(cluster, each)] if resource.is_connection else found
 
@@ -118,13 +108,16 @@ def _find_by_task(resource: Resource, key: str) -> list[Action]:
 
 
 def _is_own_key(resource: Resource, key: str) -> bool:
-    """Say whether a key is that of the resource's own task, so that taking it apart gives nothing new."""
+    """Return whether an operation key, such as `web_start_0`, names exactly this resource."""
     length = len(resource.id)
     return key.startswith("_", length) and key.count("_", length) == 2 and key.startswith(resource.id)
 
 
 def _make_first(cluster: Cluster, resource: Resource, key: str) -> Action | None:
-    """Create the action that others wait for, unless there is nothing to stop or demote."""
+    """Create the missing action that an ordering names as its `first` action.
+
+    Return None if the action would be pointless: a stop of a stopped resource, or a demote of an unpromoted one.
+    """
     _, task, interval_ms = split_key(key)
     role = role_of(resource, True)
     if (role == STOPPED and task == "stop") or (role == UNPROMOTED and task == "demote"):
@@ -145,13 +138,18 @@ def _order_resource_after(cluster: Cluster, first: Action | None, resource: Reso
 
 
 class OrderingEngine(Updater):
-    """Evaluates actions until nothing changes any more."""
+    """Determines which actions are required and runnable, by applying the orderings repeatedly until nothing
+    changes.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
 
     def update(self, action: Action) -> None:
-        """Evaluate all that comes before an action, then, if it changed, all that comes after."""
+        """Recompute whether an action is required and runnable, from the actions that are ordered before it.
+
+        If the result changes, also update the actions that are ordered after it.
+        """
         then = action
         changed = 0
         last_flags = then.flags
@@ -165,7 +163,7 @@ class OrderingEngine(Updater):
             before = edge.action.changes.count
             if edge.settled == before + then.changes.count or edge.settled == -2 - before:
                 continue
-            changed |= self._evaluate_anew(then, edge)
+            changed |= self._evaluate_and_cache(then, edge)
             if changed & CHANGED_FIRST:
                 for after in reversed(edge.action.after):
                     self.update(after.action)
@@ -182,14 +180,17 @@ class OrderingEngine(Updater):
             for after in reversed(then.after):
                 self.update(after.action)
 
-    def _evaluate_anew(self, then: Action, edge: Edge) -> int:
-        """Evaluate an edge; one that has no effect is left out until something changes on one of its sides."""
+    def _evaluate_and_cache(self, then: Action, edge: Edge) -> int:
+        """Update the flags, such as runnable and optional, of the two actions that an ordering connects.
+
+        If no flag changes, the ordering is skipped in later passes until one of its actions changes.
+        """
         first = edge.action
         before = first.changes.count + then.changes.count
         changed = self._evaluate(then, first, edge)
-        # What can run is counted anew each time, so that such an edge has an effect always.
+        # MIN_RUNNABLE edges are never skipped, because the runnable inputs are recounted on every update.
         if not changed and not edge.marks & MIN_RUNNABLE and before == first.changes.count + then.changes.count:
-            # What a part tells its whole does not depend on the whole, which changes with each of its parts.
+            # An edge from a member to its parent does not depend on the parent, which changes with every member.
             alone = edge.marks == FIRST_IMPLIES_THEN_GRAPHED and _is_part(first, then)
             edge.settled = -2 - first.changes.count if alone else before
         return changed
@@ -212,9 +213,9 @@ class OrderingEngine(Updater):
             first.resource is not None
             and then.resource is not None
             and first.resource is not then.resource
-            and not _is_ancestor(first.resource, then.resource)
+            and not is_ancestor(first.resource, then.resource)
         ):
-            remapped = _remap(first)
+            remapped = _completion_action(first)
             if remapped is not first:
                 marks = edge.marks
                 edge.marks = 0
@@ -224,7 +225,7 @@ class OrderingEngine(Updater):
         return apply_edge(self._cluster, self, first, then, first_flags, then_flags, edge)
 
     def block_dependents(self, action: Action) -> None:
-        """When a resource can't start, what must be with it can't either."""
+        """If a start or promotion is unrunnable, also block the resources that must be colocated with it."""
         if action.task not in ("start", "promote") or action.flags & RUNNABLE or action.resource is None:
             return
         resource = action.resource
@@ -255,17 +256,19 @@ class OrderingEngine(Updater):
 
 
 def _is_part(first: Action, then: Action) -> bool:
-    """Say whether an action is that of a primitive in the collective resource whose action comes later."""
+    """Return whether the action `first` is for a primitive inside the group, clone or bundle that the action `then` is
+    for.
+    """
     return (
         first.resource is not None
         and first.resource.kind == PRIMITIVE
         and then.resource is not None
-        and _is_ancestor(then.resource, first.resource)
+        and is_ancestor(then.resource, first.resource)
     )
 
 
 def _node_of(action: Action) -> Node | None:
-    """Return where an action takes place; the start of a group takes place where the group goes."""
+    """Return an action's node. For a group's start, return the group's assigned node."""
     resource = action.resource
     if resource is None or resource.kind != GROUP or action.task != "start":
         return action.node
@@ -273,17 +276,8 @@ def _node_of(action: Action) -> Node | None:
     return nodes[0] if len(nodes) == 1 else None
 
 
-def _is_ancestor(candidate: Resource, resource: Resource) -> bool:
-    parent = resource.parent
-    while parent is not None:
-        if parent is candidate:
-            return True
-        parent = parent.parent
-    return False
-
-
-def _remap(action: Action) -> Action:
-    """Return the completion of a collective resource's action: what others really wait for."""
+def _completion_action(action: Action) -> Action:
+    """Return the action that completes a collective resource's action, such as `running` for `start`."""
     resource = action.resource
     assert resource is not None
     if resource.kind < GROUP or "notify" in action.key or action.interval_ms:
@@ -302,13 +296,17 @@ def _remap(action: Action) -> Action:
     return found[-1] if found else action
 
 
-# Drops orderings that could never be kept: they would make actions wait for each other.
+# Removing orderings that would form loops
 
 
 def drop_invalid_orderings(cluster: Cluster) -> None:
-    """Drop edges between a guest and its own launcher, and room-making that waits for itself."""
+    """Drop the orderings that cannot be satisfied.
+
+    There are two kinds: utilization orderings that form a loop, and orderings in which a virtual machine or container
+    resource waits for an action on its own guest node.
+    """
     if not cluster.guests and cluster.options.placement_strategy == "default":
-        return  # there are neither guests nor is there any room to make
+        return  # there are no guest nodes and no capacity orderings
     for action in reversed(cluster.actions):
         for edge in reversed(action.before):
             if not edge.marks:
@@ -324,7 +322,7 @@ def drop_invalid_orderings(cluster: Cluster) -> None:
 
 
 def _drop_invalid_connection_orderings(cluster: Cluster) -> None:
-    """Drop the orderings with connections that would stall the transition."""
+    """Drop the orderings with remote connections that would stall the transition."""
     if not any(node.is_remote_kind for node in cluster.nodes):
         return
     for action in cluster.actions:
@@ -342,13 +340,18 @@ def _drop_invalid_connection_orderings(cluster: Cluster) -> None:
 
 
 def _is_abandoned_migration(first: Action, then: Action) -> bool:
-    """Return whether a connection waits for a migration step on its node that a stop and a start have replaced."""
+    """Return whether `then`, an action of a remote connection, waits for a live migration action that will never run.
+
+    This happens when a migration to or from the remote node has been replaced by a stop and a start.
+    """
     is_abandoned = first.task in ("migrate_to", "migrate_from") and not first.flags & RUNNABLE
     return is_abandoned and first.node is not None and first.node.connection is then.resource
 
 
 def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
-    """Nothing on a guest may come before what its own launcher does: it is gone when that stops."""
+    """Return whether an ordering wrongly makes a virtual machine or container resource wait for an action on its guest
+    node.
+    """
     node = first.node
     if marks & GUEST_ALLOWED or first.resource is None or node is None or node.connection is None:
         return False
@@ -358,7 +361,7 @@ def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
 
 
 def _leads_to(cluster: Cluster, origin: Action, start: Action) -> bool:
-    """Say whether `start` has to wait, through whatever chain, for `origin`."""
+    """Return whether the action `start` is ordered after the action `origin`, directly or indirectly."""
     seen: set[int] = set()
     waiting = [start]
     while waiting:

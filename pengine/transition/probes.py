@@ -1,25 +1,11 @@
-"""Probes: finding out where things run before anything is started.
+"""Schedule the probes that discover where resources are active before anything is started.
 
-Source: Pacemaker Explained, "Probes". See docs/design/deciding.md, "Safety".
+Source: Pacemaker Explained, "Probes". See also docs/design/scheduler.md.
 """
 
 from __future__ import annotations
 
-from pengine.placement.instances import sort_by_number
-from pengine.placement.node_choice import (
-    assigned_nodes,
-)
-from pengine.run.actions import fence_node, operation_key, request, request_ordering
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.transition.bundle_orderings import order_replica_probes
-from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
-from pengine.transition.unfencing import order_after_unfencing
-from pengine.vocabulary import (
+from pengine.constants import (
     ABSENT,
     BUNDLE,
     CLONE,
@@ -34,13 +20,20 @@ from pengine.vocabulary import (
     STOPPED,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.placement.clone_instances import sort_by_number
+from pengine.placement.node_ranking import assigned_nodes
+from pengine.transition.bundle_orderings import order_replica_probes
+from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
+from pengine.transition.unfencing import order_after_unfencing
+from pengine.working_set.action_creation import fence_node, operation_key, request, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 def schedule_probes(cluster: Cluster) -> None:
-    """Ask every usable node about every resource of which it is not known whether it runs there."""
+    """Schedule a probe for each resource on each usable node where its state is unknown."""
     if not cluster.options.enable_startup_probes:
         return
-    clones: dict[str, _Chosen] = {}
+    clones: dict[str, _ProbeInstances] = {}
     unknown: list[Resource] | None = None
     for node in cluster.nodes:
         if not (node.online or _is_unseen_guest(cluster, node)):
@@ -49,7 +42,7 @@ def schedule_probes(cluster: Cluster) -> None:
             continue
         if node.unclean or not node.discovery:
             continue
-        if unknown is None:  # in a running cluster there are few
+        if unknown is None:  # computed once; usually short in a running cluster
             online = {node.index for node in cluster.nodes if node.online or _is_unseen_guest(cluster, node)}
             unknown = [resource for resource in cluster.resources if not _is_known(resource, online)]
         for resource in unknown:
@@ -68,7 +61,7 @@ def _is_unseen_guest(cluster: Cluster, node: Node) -> bool:
 
 
 def _is_known(resource: Resource, nodes: set[int]) -> bool:
-    """Say whether nothing is to be asked about a resource, since it is known of all these nodes."""
+    """Return whether a resource's state is known on all these nodes, so that it needs no probes."""
     if resource.kind == PRIMITIVE:
         return nodes <= resource.found.known_on.keys()
     if resource.kind == GROUP:
@@ -84,8 +77,11 @@ def _is_known(resource: Resource, nodes: set[int]) -> bool:
     return nodes <= known
 
 
-class _Chosen:
-    """Which instance of an anonymous clone is asked about on which node: one known there, or one that goes there."""
+class _ProbeInstances:
+    """Selects which instance of an anonymous clone to probe on each node.
+
+    It chooses an instance that has operation history on the node or is assigned to the node.
+    """
 
     __slots__ = ("_assigned", "_first", "_known")
 
@@ -100,11 +96,11 @@ class _Chosen:
                 self._assigned.setdefault(node.index, instance)
 
     def on(self, node: Node) -> Resource:
-        """Return the instance to ask about on a node."""
+        """Return the instance to probe on a node."""
         return self._known.get(node.index) or self._assigned.get(node.index, self._first)
 
 
-def _probe(cluster: Cluster, resource: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
+def _probe(cluster: Cluster, resource: Resource, node: Node, clones: dict[str, _ProbeInstances]) -> None:
     if resource.kind == PRIMITIVE:
         _probe_primitive(cluster, resource, node)
     elif resource.kind == CLONE:
@@ -116,7 +112,7 @@ def _probe(cluster: Cluster, resource: Resource, node: Node, clones: dict[str, _
             _probe(cluster, child, node, clones)
 
 
-def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
+def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[str, _ProbeInstances]) -> None:
     for replica in bundle.replicas:
         if replica.ip is not None:
             _probe(cluster, replica.ip, node, clones)
@@ -128,10 +124,10 @@ def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[s
         order_replica_probes(cluster, bundle, replica, node)
 
 
-def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
+def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str, _ProbeInstances]) -> None:
     sort_by_number(clone)
     if clone.id in cluster.departures:
-        return  # all nodes were asked before it came to rest
+        return  # a partially scheduled clone has already been probed on all nodes
     if clone.placement.exclusive_discovery:
         table = clone.placement.allowed
         if table.scores[node.index] == ABSENT or table.modes[node.index] != PROBE_EXCLUSIVE:
@@ -143,7 +139,7 @@ def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str
         return
     chosen = clones.get(clone.id)
     if chosen is None:
-        chosen = clones[clone.id] = _Chosen(clone)
+        chosen = clones[clone.id] = _ProbeInstances(clone)
     _probe(cluster, chosen.on(node), node, clones)
 
 
@@ -165,11 +161,11 @@ def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
         return
     if node.is_guest and not _guest_stays(cluster, resource, node):
         return
-    _ask(cluster, resource, node)
+    _create_probe(cluster, resource, node)
 
 
 def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Say whether a resource is of a kind that a remote or guest node could run."""
+    """Return whether this type of resource can run on a remote or guest node."""
     if resource.is_fence_device or resource.is_connection:
         return False
     if not node.is_guest:
@@ -180,7 +176,11 @@ def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
 
 
 def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Say whether a guest will be there for the probe; where not, starting waits for it to be settled."""
+    """Return whether a guest node stays up during the transition, so that a resource can be probed on it.
+
+    If not, this function also makes the resource's start wait until the guest's virtual machine or container has been
+    probed or stopped.
+    """
     connection = node.connection
     assert connection is not None
     guest = connection.launcher
@@ -204,11 +204,11 @@ def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
     return node.online
 
 
-def _ask(cluster: Cluster, resource: Resource, node: Node) -> None:
+def _create_probe(cluster: Cluster, resource: Resource, node: Node) -> None:
     probe = request(cluster, resource, operation_key(resource.id, "monitor"), "monitor", node, False)
     probe.clear(OPTIONAL)
     order_after_unfencing(cluster, resource, node, probe, ORDERED)
-    _expect(probe, resource, node)
+    _set_expected_rc(probe, resource, node)
     top = resource.top()
     if top.kind != CLONE:
         top = resource
@@ -221,7 +221,7 @@ def _ask(cluster: Cluster, resource: Resource, node: Node) -> None:
         request_ordering(cluster, resource, probe.key, probe, target, key, None, order)
 
 
-def _expect(probe: Action, resource: Resource, node: Node) -> None:
+def _set_expected_rc(probe: Action, resource: Resource, node: Node) -> None:
     if node not in resource.found.running_on:
         probe.meta["op_target_rc"] = "7"
     elif resource.found.orig_role == PROMOTED:

@@ -1,20 +1,24 @@
-"""Makes a promotion wait for the instances that may be promoted without a history.
+"""Make a promotion wait for the probes of instances whose history was erased, since they may still be promoted.
 
 Pacemaker orders probes only before starts. If the unprobed instance is not going to start, for example because its node
-is shutting down, another instance is promoted at once. A probe that finds a running instance aborts the transition.
+is shutting down, Pacemaker promotes another instance at once. Waiting prevents two primaries, because a probe that
+finds a running instance aborts the transition.
 """
 
 from __future__ import annotations
 
-from pengine.run.actions import order_actions
-from pengine.run.working import Action, Cluster, Node, Resource
-from pengine.status.erased_histories import awaiting_probes
-from pengine.transition.removed_orderings import is_due, prerequisites
-from pengine.vocabulary import ORDERED, PRIMITIVE
+from pengine.constants import ORDERED, PRIMITIVE
+from pengine.status.erased_operation_history import awaiting_probes
+from pengine.transition.removed_resource_orderings import is_due, prerequisites
+from pengine.working_set.action_creation import order_actions
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 
 def order_promotions_after_probes(cluster: Cluster) -> None:
-    """Add the orderings. Call this after all others are applied, so that loops can be avoided."""
+    """Make the promotions of a clone or bundle wait for its probes on nodes where its operation history was erased.
+
+    Call this after all other orderings have been applied, so that orderings that would form a loop can be omitted.
+    """
     promotions: dict[Resource, list[Action]] = {}
     for action in cluster.actions:
         if action.task == "promote" and action.resource and action.resource.kind == PRIMITIVE and is_due(action):
@@ -29,10 +33,11 @@ def order_promotions_after_probes(cluster: Cluster) -> None:
 
 
 def _checks(cluster: Cluster, top: Resource, node: Node) -> list[Action]:
-    """Return the actions that reveal or end the instances of a clone or bundle on a node.
+    """Return the actions that establish whether a clone or bundle is running on a node: its probes and stops there.
 
-    A remote or guest node is not probed while it seems to be down or is about to stop. The probes of its connection
-    and its launcher, and the launcher's stop, are therefore included.
+    Resources are not probed on a remote or guest node that seems to be down or is about to stop. For such nodes, the
+    result also includes the probes of the node's connection, and the probes and stop of the guest's virtual machine or
+    container.
     """
     connection = node.connection
     launcher = connection.launcher if connection is not None else None

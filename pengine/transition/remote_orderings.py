@@ -1,21 +1,11 @@
-"""Orders what happens on remote and guest nodes with their connections and launchers.
+"""Order the actions on remote and guest nodes relative to those nodes' connections and launchers.
 
 Source: Pacemaker Remote.
 """
 
 from __future__ import annotations
 
-from pengine.run.actions import fence_node, operation_key, request_ordering
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.node_states import shutdown_requested
-from pengine.status.resource_state import current_node
-from pengine.transition.migration import may_migrate
-from pengine.vocabulary import (
+from pengine.constants import (
     FIRST_IMPLIES_THEN,
     GUEST_ALLOWED,
     MIGRATABLE,
@@ -26,13 +16,18 @@ from pengine.vocabulary import (
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.status.node_states import shutdown_requested
+from pengine.status.resource_state import current_node
+from pengine.transition.live_migration import may_migrate
+from pengine.working_set.action_creation import fence_node, operation_key, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
-# What a connection to a remote node is about to be
-UNKNOWN_STATE, ALIVE, RESTING, FAILED, GOING = 0, 1, 2, 3, 4
+# States of a remote connection during the transition
+UNKNOWN_STATE, ALIVE, RECONNECTING, FAILED, STOPPING = 0, 1, 2, 3, 4
 
 
 def order_remote_actions(cluster: Cluster) -> None:
-    """Ask that actions on remote nodes happen while those nodes can be reached."""
+    """Add orderings so that actions on remote and guest nodes run while those nodes are connected."""
     if not any(node.is_remote_kind for node in cluster.nodes):
         return
     for action in reversed(list(cluster.actions)):
@@ -61,10 +56,10 @@ def order_remote_actions(cluster: Cluster) -> None:
 
 
 def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
-    """Return whether an action stops a connection on a member that the connection has already left.
+    """Return whether an action only cleans up a remote connection on the cluster node that it has migrated away from.
 
-    Such a stop does not disconnect the node, so the orderings of the connection's stop do not apply to it. They would
-    turn every live migration to or from the node into a restart.
+    Such a stop does not disconnect the remote node, so the usual orderings for stopping a connection must not apply.
+    Applying them would turn every live migration to or from the remote node into a restart.
     """
     resource = action.resource
     if not (action.flags & MIGRATION_ABORT and cluster.state.as_run and resource and resource.is_connection):
@@ -73,7 +68,7 @@ def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
 
 
 def _order_stop_elsewhere(cluster: Cluster, resource: Resource, node: Node, connection: Resource) -> None:
-    """A resource stays where it is until the node that it moves to can be reached."""
+    """If a resource moves to a remote or guest node, delay its stop on the old node until the new node is connected."""
     key = operation_key(connection.id, "start")
     for other in reversed(list(resource.work.actions)):
         if other.task == "stop" and other.node is not node:
@@ -81,10 +76,10 @@ def _order_stop_elsewhere(cluster: Cluster, resource: Resource, node: Node, conn
 
 
 def is_dispensable(first: Action, then: Action, marks: int) -> bool:
-    """Return whether an ordering with a connection is only a preference, which may be dropped to break a loop.
+    """Return whether an ordering that involves a remote connection is optional, and may be dropped to break a loop.
 
-    A resource need not stay where it is until its new node is connected. A connection that migrates live need not wait
-    for operations on its node, because the node stays connected.
+    There are two such cases. A moving resource's stop need not wait until its new node is connected. A connection that
+    migrates live need not wait for operations on its node, because the node stays connected.
     """
     if first.resource is None or then.resource is None or first.resource is then.resource:
         return False
@@ -95,13 +90,13 @@ def is_dispensable(first: Action, then: Action, marks: int) -> bool:
 
 
 def connection_state(node: Node, connection: Resource) -> int:
-    """Say what the connection to a remote node is about to be."""
+    """Return the state of a remote node's connection during this transition."""
     host = current_node(connection)
     if connection.placement.next_role == STOPPED or connection.placement.assigned is None:
         if host is not None and host.unclean:
             return FAILED
         if not connection.found.failed:
-            return GOING
+            return STOPPING
         fenced = node.status_attributes.get("node_fenced", "0") not in ("", "0")
         if (
             connection.placement.next_role == STOPPED
@@ -114,12 +109,12 @@ def connection_state(node: Node, connection: Resource) -> int:
     if host is None:
         return UNKNOWN_STATE
     if host.unclean or not host.online or connection.found.migration_target is not None:
-        return RESTING
+        return RECONNECTING
     return ALIVE
 
 
 def is_failed_remote(node: Node) -> bool:
-    """Say whether a remote node can't be reached any more."""
+    """Return whether a remote node's connection has failed and cannot be recovered."""
     connection = node.connection
     return (
         node.kind == "remote"
@@ -130,7 +125,10 @@ def is_failed_remote(node: Node) -> bool:
 
 
 def is_probed_before_migration(cluster: Cluster, connection: Resource) -> bool:
-    """Return whether a guest node is connected and about to migrate live. Its probes use the present connection."""
+    """Return whether a guest node is connected and about to migrate live.
+
+    Resources on such a node are probed before the migration, over the existing connection.
+    """
     launcher, owner = connection.launcher, current_node(connection)
     if not cluster.state.as_run or launcher is None or owner is None or connection.found.failed:
         return False
@@ -159,21 +157,21 @@ def _order_on_remote(cluster: Cluster, action: Action, node: Node, connection: R
         _after_start(cluster, connection, action, FIRST_IMPLIES_THEN if state == FAILED else 0)
     elif task in ("stop", "migrate_to", "migrate_from"):
         if state == FAILED:
-            # Nobody can stop it there: fencing is what does.
+            # The node is unreachable, so only fencing can stop the resource.
             fence_node(cluster, node, "resources are active but connection is unrecoverable")
         elif state == ALIVE or connection.placement.next_role == STOPPED:
             _before_stop(cluster, action, connection, THEN_IMPLIES_FIRST)
         else:
             _after_start(cluster, connection, action)
     elif task == "demote":
-        if state in (RESTING, UNKNOWN_STATE):
+        if state in (RECONNECTING, UNKNOWN_STATE):
             _after_start(cluster, connection, action)
     elif action.interval_ms:
         _after_start(cluster, connection, action, FIRST_IMPLIES_THEN)
     else:
         if task == "monitor" and state == FAILED:
             fence_node(cluster, node, "resources are in unknown state and connection is unrecoverable")
-        if state == GOING and current_node(connection) is not None:
+        if state == STOPPING and current_node(connection) is not None:
             _before_stop(cluster, action, connection, UNRUNNABLE_FIRST_BLOCKS)
         else:
             _after_start(cluster, connection, action)

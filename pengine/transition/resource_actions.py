@@ -1,22 +1,9 @@
-"""Creates the actions that bring each resource from where and what it is to where and what it shall be."""
+"""Create the actions that take each resource from its current node and role to the assigned ones."""
 
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY
-from pengine.run.actions import operation_key, order_actions, pseudo_action, request_task, set_reason
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.status.resource_state import current_node, is_multiply_active
-from pengine.transition.cleanup import schedule_cleanup
-from pengine.transition.migration import add_migration_actions, may_migrate
-from pengine.transition.notifications import add_notifications
-from pengine.transition.recurring import add_recurring_actions
-from pengine.transition.unfencing import order_after_unfencing, unfence_action
-from pengine.vocabulary import (
+from pengine.constants import (
     ALWAYS_IN_GRAPH,
     BUNDLE,
     CLONE,
@@ -39,6 +26,14 @@ from pengine.vocabulary import (
     UNKNOWN,
     UNPROMOTED,
 )
+from pengine.status.resource_state import current_node, is_multiply_active
+from pengine.transition.clone_notifications import add_notifications
+from pengine.transition.history_cleanup import schedule_cleanup
+from pengine.transition.live_migration import add_migration_actions, may_migrate
+from pengine.transition.recurring_operations import add_recurring_actions
+from pengine.transition.unfencing import order_after_unfencing, unfence_action
+from pengine.working_set.action_creation import operation_key, order_actions, pseudo_action, request_task, set_reason
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 _NEXT_STEP = (
     (UNKNOWN, STOPPED, STOPPED, STOPPED, STOPPED),
@@ -47,11 +42,11 @@ _NEXT_STEP = (
     (STOPPED, STOPPED, STOPPED, UNPROMOTED, PROMOTED),
     (STOPPED, UNPROMOTED, UNPROMOTED, UNPROMOTED, PROMOTED),
 )
-"""By present and wanted role: the role that comes next on the way."""
+"""The next intermediate role, indexed by current role and target role."""
 
 
 def create_actions(cluster: Cluster, resource: Resource) -> None:
-    """Create the actions of a resource and of everything below it."""
+    """Create the actions of a resource and its descendants."""
     if resource.work.shrinking:
         _create_stops(cluster, resource)
     elif resource.kind == PRIMITIVE:
@@ -75,9 +70,12 @@ def _create_group_actions(cluster: Cluster, group: Resource) -> None:
 
 
 def _create_stops(cluster: Cluster, collective: Resource) -> None:
-    """Create the actions of a clone of which some instances have to be stopped, and of these if they are groups."""
+    """Create the stop actions of a clone whose only change is that some instances stop.
+
+    For a cloned group, this function also handles each group instance that stops.
+    """
     for part in collective.children:
-        if part.work.resting:
+        if part.work.settled:
             continue
         if part.kind == GROUP:
             _create_stops(cluster, part)
@@ -89,11 +87,11 @@ def _create_stops(cluster: Cluster, collective: Resource) -> None:
     if not in_clone:
         stopped.priority = INFINITY
         for instance in collective.children if collective.settings.promotable else ():
-            instance.priority = collective.priority  # it served as promotion score until now
+            instance.priority = collective.priority  # the field held the promotion score until now
 
 
 class _InstanceStates:
-    """What the instances of a clone are about to do, taken together."""
+    """A summary of whether any of a clone's instances are active, starting, stopping or restarting."""
 
     __slots__ = ("active", "restarting", "starting", "stopping")
 
@@ -103,11 +101,11 @@ class _InstanceStates:
         self.stopping = False
         self.restarting = False
 
-    def take(self, instance: Resource) -> None:
-        """Take one instance (or a member of one) into account."""
+    def add(self, instance: Resource) -> None:
+        """Add the state of an instance or group member to the summary."""
         if instance.children:
             for child in instance.children:
-                self.take(child)
+                self.add(child)
             return
         starting = stopping = False
         for action in instance.work.actions:
@@ -130,7 +128,7 @@ def _create_bundle_actions(cluster: Cluster, bundle: Resource) -> None:
             if part is not None:
                 create_actions(cluster, part)
     for replica in bundle.replicas:
-        states.take(replica.container)
+        states.add(replica.container)
     _create_collective_actions(cluster, bundle, states)
     clone = bundle.bundled
     if clone is None:
@@ -148,9 +146,9 @@ def _create_clone_actions(cluster: Cluster, clone: Resource) -> None:
     departure = cluster.departures.get(clone.id)
     states.active = departure is not None and bool(departure.staying)
     for instance in clone.children:
-        if not instance.work.resting:
+        if not instance.work.settled:
             create_actions(cluster, instance)
-        states.take(instance)
+        states.add(instance)
     start, running, stop, stopped = _create_collective_actions(cluster, clone, states)
     if clone.settings.notify:
         add_notifications(cluster, clone, "start", start, running)
@@ -180,7 +178,7 @@ def _create_collective_actions(
 def _create_promotable_actions(cluster: Cluster, clone: Resource) -> None:
     promoting = demoting = False
     for instance in clone.children:
-        if instance.work.resting:
+        if instance.work.settled:
             continue
         create_actions(cluster, instance)
         promoting = promoting or _any_required(instance, "promote")
@@ -192,7 +190,7 @@ def _create_promotable_actions(cluster: Cluster, clone: Resource) -> None:
         if clone.settings.notify:
             add_notifications(cluster, clone, task, action, complete)
     for instance in clone.children:
-        instance.priority = clone.priority  # it served as promotion score until now
+        instance.priority = clone.priority  # the field held the promotion score until now
 
 
 def _any_required(resource: Resource, task: str) -> bool:
@@ -202,7 +200,7 @@ def _any_required(resource: Resource, task: str) -> bool:
 
 
 class _PrimitivePlan:
-    """Works out the actions of one primitive."""
+    """Determines and creates the actions of one primitive."""
 
     def __init__(self, cluster: Cluster, resource: Resource) -> None:
         self.cluster = cluster
@@ -231,7 +229,7 @@ class _PrimitivePlan:
             add_migration_actions(cluster, resource, self.current)
 
     def _decide(self) -> bool:
-        """Find out what must be stopped, and whether a live migration is possible instead."""
+        """Determine whether the resource must be stopped, and return whether it can migrate live instead."""
         cluster, resource, current = self.cluster, self.resource, self.current
         moving = (
             current is not None
@@ -290,7 +288,10 @@ class _PrimitivePlan:
                 self.need_stop = True
 
     def _restart_chain(self) -> None:
-        """Go down from the present role and up to it again; optional unless something demands it."""
+        """Create the actions that stop the resource and bring it back to its current role.
+
+        If no restart is needed, the actions are marked optional and are not executed.
+        """
         resource = self.resource
         self.restarting = True
         role = resource.found.orig_role
@@ -328,7 +329,7 @@ class _PrimitivePlan:
             self._demote(optional)
 
     def _is_expected(self, node: Node) -> bool:
-        """Say whether a multiply active resource may simply stay on this node."""
+        """Return whether a multiply active resource may keep running on this node under stop_unexpected."""
         return (
             self.stop_unexpected
             and self.restarting

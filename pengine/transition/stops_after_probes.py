@@ -14,10 +14,10 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from pengine.constants import IN_GRAPH, MIGRATION_ABORT, ORDERED, PSEUDO, STOPPED, UNPROMOTED
 from pengine.graph import Synapse
-from pengine.run.actions import task_of
-from pengine.run.working import Action, Cluster, Edge, Resource
-from pengine.vocabulary import IN_GRAPH, MIGRATION_ABORT, ORDERED, PSEUDO, STOPPED, UNPROMOTED
+from pengine.working_set.action_creation import task_of
+from pengine.working_set.cluster_model import Action, Cluster, Edge, Resource
 
 _INTERRUPTIONS = frozenset({"stop", "demote", "migrate_to"})
 _ACTIVATIONS = frozenset({"start", "promote"})
@@ -25,9 +25,10 @@ _T = TypeVar("_T")
 
 
 def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[Synapse]:
-    """Return the synapses with the additional inputs.
+    """Return the transition's actions, changed so that each stop waits for any probe that could make the stop
+    unnecessary.
 
-    Only probes that do not themselves wait for a delayed stop are used, so no ordering loop can result.
+    To avoid an ordering loop, a probe is ignored if it must itself wait for one of these stops.
     """
     operations = [each for each in cluster.actions if each.flags & IN_GRAPH and not each.flags & PSEUDO]
     probes = [each for each in operations if each.task == "monitor" and not each.interval_ms]
@@ -71,7 +72,9 @@ def _is_urgent(cluster: Cluster, stop: Action) -> bool:
 
 
 def _independent(probes: list[Action], stops: list[Action], inputs: dict[int, tuple[int, ...]]) -> list[Action]:
-    """Return the probes that wait neither for one of the stops nor for an action outside the graph."""
+    """Return the probes that do not have to wait for any action in `stops`, or for an action that is not in the
+    transition.
+    """
     successors: dict[int, list[int]] = {}
     for key, needed in inputs.items():
         for each in needed:
@@ -86,9 +89,9 @@ def _subject(action: Action) -> Resource | Action:
 
 
 def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Action]]:
-    """Return, for each outermost resource, the resources whose state directly affects its plan.
+    """Map each top-level resource to the resources whose state directly affects which actions it needs.
 
-    The pseudo action that stands for a resource set with `require-all=false`, or for `clone-min`, is a link as well.
+    With `require-all=false` or `clone-min`, the dependency goes through a pseudo-action, which also appears in the map.
     """
     found: dict[Resource | Action, set[Resource | Action]] = {}
     for colocation in cluster.colocations:
@@ -108,14 +111,18 @@ def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Ac
 
 
 def _activated(resource: Resource | None, key: str, action: Action | None) -> Resource | Action | None:
-    """Return the subject of one side of an ordering, if that side is a start or a promotion."""
+    """Return the top-level resource that an ordering's `first` or `then` action starts or promotes.
+
+    If that action is the pseudo-action that implements `require-all=false` or `clone-min`, return the action itself.
+    For any other action, return None.
+    """
     if resource is None:
         return action if action is not None and action.required_before else None
     return resource.outermost() if task_of(key) in _ACTIVATIONS else None
 
 
 def _closure(seeds: Iterable[_T], neighbours: Callable[[_T], Iterable[_T]]) -> set[_T]:
-    """Return the seeds and everything that can be reached from them."""
+    """Return all vertices that are reachable from `seeds`, including the seeds."""
     found = set(seeds)
     waiting = list(found)
     while waiting:

@@ -1,4 +1,4 @@
-"""Unfencing: opening the way to shared devices for a node before it may use them.
+"""Schedule unfencing, which grants a node access to shared devices before its resources start.
 
 Source: Pacemaker Explained, "Unfencing".
 """
@@ -6,29 +6,21 @@ Source: Pacemaker Explained, "Unfencing".
 from __future__ import annotations
 
 from cib.values.attribute_names import UNFENCED
-from pengine.run.actions import fence_action, operation_key, order_actions, request_ordering
-from pengine.run.device_digests import is_unfencing_device
-from pengine.run.working import (
-    Action,
-    Cluster,
-    Node,
-    Resource,
-)
-from pengine.vocabulary import (
-    FIRST_IMPLIES_SAME_NODE_THEN,
-    IF_ON_SAME_NODE,
-    NEEDS_UNFENCING,
-    ORDERED,
-)
+from pengine.constants import FIRST_IMPLIES_SAME_NODE_THEN, IF_ON_SAME_NODE, NEEDS_UNFENCING, ORDERED
+from pengine.working_set.action_creation import fence_action, operation_key, order_actions, request_ordering
+from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.unfencing_digests import is_unfencing_device
 
 
 def unfence_action(cluster: Cluster, node: Node, optional: bool, reason: str | None) -> Action:
-    """Ask for the unfencing of a node."""
+    """Find or create the action that unfences a node."""
     return fence_action(cluster, node, "on", optional, reason)
 
 
 def order_unfencing(cluster: Cluster, resource: Resource) -> None:
-    """On every allowed node: stop, then unfence, then start."""
+    """For each node on which a resource may run, order the actions as: stop the resource, unfence the node,
+    start it.
+    """
     allowed = [node for node in cluster.nodes if cluster.entry_exists(resource, node)]
     for node in sorted(allowed, key=lambda node: node.name):
         unfence = unfence_action(cluster, node, True, None)
@@ -55,7 +47,10 @@ def order_unfencing(cluster: Cluster, resource: Resource) -> None:
 
 
 def order_after_unfencing(cluster: Cluster, resource: Resource, node: Node, action: Action, marks: int) -> None:
-    """Let an action that needs the node unfenced wait for it; unfence a node that never was."""
+    """If a resource needs unfencing, order its action after the unfencing of the node.
+
+    If the node has never been unfenced, also make sure that the unfencing is executed.
+    """
     if not cluster.unfencing:
         return
     if not (resource.is_fence_device or resource.settings.requires == NEEDS_UNFENCING):
@@ -67,9 +62,10 @@ def order_after_unfencing(cluster: Cluster, resource: Resource, node: Node, acti
 
 
 def trigger_unfencing(cluster: Cluster, device: Resource, node: Node, reason: str) -> None:
-    """Unfence a node anew because a device that is active there has changed.
+    """Schedule a node to be unfenced again, because a fence device that runs on it has been reconfigured.
 
-    Where that node is about to go, the device will serve another one: all that it may run on are unfenced.
+    If the node is unclean or shutting down, the device will move. In that case, unfence every node that may run the
+    device.
     """
     if not (cluster.unfencing and device.is_fence_device and is_unfencing_device(device)):
         return
@@ -82,5 +78,5 @@ def trigger_unfencing(cluster: Cluster, device: Resource, node: Node, reason: st
 
 
 def node_is_usable(node: Node) -> bool:
-    """Say whether a node is in a state in which unfencing it makes sense."""
+    """Return whether a node can be unfenced: it is neither unclean nor shutting down."""
     return not (node.unclean or node.shutdown)

@@ -1,4 +1,4 @@
-"""A node's directories with right files in them, and ways to run the commands on them."""
+"""Fixtures that provide a node with valid configuration files and run commands on it."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from heartbeat import command
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 
 HA_CF = "auto_failback on\nbcast lo\nnode node1 node2\n"
 AUTHKEYS = "auth 1\n1 sha256 a-secret\n"

@@ -1,11 +1,11 @@
-"""cib.xml, cibadmin and the shell: each wrong document or change is refused with the place, and nothing is stored."""
+"""Invalid input from cib.xml, cibadmin or the shell is rejected with its position and is not stored."""
 
 import os
 from pathlib import Path
 
 import pytest
 
-from cib.replication import history
+from cib.replication import version_history
 from cib.replication.events import Persist
 from cib.schema import validate
 from cib.store import Store
@@ -45,7 +45,7 @@ def constraint(text: str) -> str:
 DOCUMENTS = [
     ("", "1:1", "Document is empty"),
     ("<cib", "1:5", "Couldn't find end of Start Tag cib"),
-    ("<pacemaker/>", "1:1", "the outermost element is <pacemaker>, expected <cib>"),
+    ("<pacemaker/>", "1:1", "the root element is <pacemaker>, expected <cib>"),
     (WHOLE[:-8], "8:10", "Premature end of data in tag cib"),
     (WHOLE.replace("3.9", "99.0"), "1:6", "unknown value 'pacemaker-99.0', expected pacemaker-1.0 to pacemaker-4.0"),
     (WHOLE.replace(' validate-with="pacemaker-3.9"', ""), "1:1", "attribute 'validate-with' is missing, expected"),
@@ -55,16 +55,18 @@ DOCUMENTS = [
     (resources('<primitive id="p" class="lsb" type="x">'), "5:63", "tag mismatch: primitive line 5 and resources"),
     (resources('<primitive id="p" class="lsb" type="x">&nosuch;</primitive>'), "5:59", "Entity 'nosuch' not defined"),
     (resources('<primitive id="p" class=lsb/>'), "5:36", 'AttValue: " or \' expected'),
-    (resources('<primitve id="p"/>'), "5:12", "primitve 'p': is not allowed in <resources> here"),
+    (resources('<primitve id="p"/>'), "5:12",
+     "primitve 'p': this element is not allowed in <resources> at this position"),
     (resources('<primitve id="p"/>'), "5:12", "did you mean 'primitive'?"),
     (resources('<primitive class="lsb" type="x"/>'), "5:12", "primitive: attribute 'id' is missing"),
     (resources('<primitive id="p" type="x"/>'), "5:12", "primitive 'p': attribute 'class' is missing"),
     (resources('<primitive id="p" class="lbs" type="x"/>'), "5:30", "expected ocf, lsb, heartbeat, stonith, service"),
     (resources('<primitive id="1p" class="lsb" type="x"/>'), "5:23", "'id' has the value '1p', expected a name"),
     (resources('<primitive id="p" class="lsb" type="x" kind="y"/>'), "5:51", "attribute 'kind' is not allowed here"),
-    (resources('<primitive id="p" class="lsb" type="x"/>' * 2), "5:63", "the id 'p' is taken: a primitive in line 5"),
-    (resources('<group id="g"/>'), "5:12", "group 'g': an element is missing inside: <primitive>"),
-    (resources('<clone id="c"/>'), "5:12", "clone 'c': an element is missing inside"),
+    (resources('<primitive id="p" class="lsb" type="x"/>' * 2), "5:63",
+     "the id 'p' is already in use by a primitive in line 5"),
+    (resources('<group id="g"/>'), "5:12", "group 'g': a child element is missing: <primitive>"),
+    (resources('<clone id="c"/>'), "5:12", "clone 'c': a child element is missing"),
     (
         resources(
             '<primitive id="p" class="lsb" type="x"><operations>'
@@ -81,12 +83,12 @@ DOCUMENTS = [
         "5:104",
         "op 'o': attribute 'on-fail' has the value 'panic', expected ignore, block, demote, stop, restart",
     ),
-    (constraint('<rsc_location id="l" rsc="q" node="node1" score="1"/>'), "6:35", "'rsc' names 'q', but nothing has"),
+    (constraint('<rsc_location id="l" rsc="q" node="node1" score="1"/>'), "6:35", "'rsc' refers to 'q', which"),
     (constraint('<rsc_location id="l" rsc="p" node="node1" score="ten"/>'), "6:56", "'score' has the value 'ten'"),
     (constraint('<rsc_location id="l" rsc="p" node="node1"/>'), "6:14", "attribute 'score' is missing"),
     (constraint('<rsc_order id="o" first="p"/>'), "6:14", "rsc_order 'o': attribute 'then' is missing"),
     (constraint('<rsc_order id="o" first="p" then="p" kind="Soon"/>'), "6:51", "expected Optional, Mandatory"),
-    (constraint('<rsc_colocation id="c" rsc="p" with-rsc="q" score="1"/>'), "6:45", "'with-rsc' names 'q', but"),
+    (constraint('<rsc_colocation id="c" rsc="p" with-rsc="q" score="1"/>'), "6:45", "'with-rsc' refers to 'q'"),
 ]  # fmt: skip
 
 
@@ -121,7 +123,8 @@ DAMAGED = [
     (WHOLE.replace("lsb", "lbs").encode("utf-16"), "5:30", "attribute 'class' has the value 'lbs'"),
     (BYTES.replace(b"lsb", b"lbs").replace(b"\n", b"\r\n"), "5:30", "attribute 'class' has the value 'lbs'"),
     (BYTES.replace(b"id=\"p\" ", b"\n  id=\"p\"\n\tclazz=\"x\" "), "7:2", "attribute 'clazz' is not allowed here"),
-    (BYTES.replace(b"<crm_config/>", b"<!-- <primitive/> --><crm_confg/>"), "3:22", "crm_confg: is not allowed"),
+    (BYTES.replace(b"<crm_config/>", b"<!-- <primitive/> --><crm_confg/>"), "3:22",
+     "crm_confg: this element is not allowed"),
     (DOCTYPE % b"" + BYTES, "1:1", "a document type declaration is not allowed"),
     (DOCTYPE % b"<!ENTITY c SYSTEM 'file:///etc/passwd'>" + BYTES.replace(b"lsb", b"&b;"), "1:1", "document type"),
     (b'<!DOCTYPE cib SYSTEM "http://127.0.0.1:9/cib.dtd">' + BYTES, "1:1", "a document type declaration"),
@@ -140,7 +143,8 @@ DAMAGED = [
     (BYTES.replace(b"pacemaker-3.9", b"Pacemaker-3.9"), "1:6", "expected pacemaker-1.0 to pacemaker-4.0"),
     (BYTES.replace(b"pacemaker-3.9", b"transitional-0.6"), "1:6", "expected pacemaker-1.0 to pacemaker-4.0"),
     (BYTES.replace(b"<cib ", b'<cib crm_feature_set="99.0" '), "1:6", "'crm_feature_set' has the value '99.0'"),
-    (BYTES.replace(b"<status/>", b"<status/><configuration/>"), "8:10", "configuration: is not allowed in <cib>"),
+    (BYTES.replace(b"<status/>", b"<status/><configuration/>"), "8:10",
+     "configuration: no further element is allowed in <cib>"),
     (b"\x1f\x8b\x08\x00", "1:1", "Start tag expected"),
     (b'{"cib": 1}', "1:1", "Start tag expected"),
 ]  # fmt: skip
@@ -160,7 +164,7 @@ def test_a_damaged_cib_xml_is_refused_and_left_as_it_is(
 
 
 @pytest.mark.parametrize(("content", "place", "expected"), DAMAGED)
-def test_a_node_starts_from_the_last_good_version_beside_a_damaged_edit(
+def test_node_uses_the_last_good_version_after_a_damaged_edit(
     tmp_path: Path, content: bytes, place: str, expected: str
 ) -> None:
     path = tmp_path / "cib.xml"
@@ -168,7 +172,7 @@ def test_a_node_starts_from_the_last_good_version_beside_a_damaged_edit(
     good = Store.open(tmp_path, validate)
     written = good.document.copy()
     written.root.set("epoch", "2")
-    point = history.extend(good.point, written.version, written.configuration_digest(), ())
+    point = version_history.extend(good.point, written.version, written.configuration_digest(), ())
     good.perform(Persist(1, written.to_disk_bytes(), point))
     path.write_bytes(content)
 
@@ -197,9 +201,7 @@ HARMLESS = [
 
 
 @pytest.mark.parametrize("content", HARMLESS)
-def test_a_cib_xml_that_is_written_otherwise_is_taken_as_it_is(
-    node: Installation, capsys: Captured, content: bytes
-) -> None:
+def test_differently_formatted_cib_xml_is_accepted(node: Installation, capsys: Captured, content: bytes) -> None:
     path = node.directories.cib / "cib.xml"
     path.parent.mkdir(parents=True)
     path.write_bytes(content)
@@ -208,7 +210,7 @@ def test_a_cib_xml_that_is_written_otherwise_is_taken_as_it_is(
     assert Store.open(path.parent, validate).point.version.epoch == 1
 
 
-def test_a_right_cib_xml_is_right(node: Installation, capsys: Captured) -> None:
+def test_valid_cib_xml_is_accepted(node: Installation, capsys: Captured) -> None:
     (node.directories.cib).mkdir(parents=True)
     (node.directories.cib / "cib.xml").write_text(WHOLE)
     assert crmd(["--check", "--node=node1"]) == os.EX_OK
@@ -232,7 +234,7 @@ CHANGES = [
     (["-C", "-o", "resources", "-X", '<primitive id="db" class="lsb" type="x"/>'], 108, "exists"),
     (["-M", "-o", "resources", "-X", '<primitive id="db" provder="x"/>'], 78, "'provder' is not allowed here"),
     (["-M", "-o", "resources", "-X", '<primitive id="nosuch" class="x"/>'], 105, "nosuch"),
-    (["-D", "-o", "resources", "-X", '<primitive id="db"/>'], 78, "names 'db', but nothing has that id"),
+    (["-D", "-o", "resources", "-X", '<primitive id="db"/>'], 78, "refers to 'db', which does not exist"),
     (["-C", "-o", "constraints", "-X", '<rsc_location id="l" rsc="db" node="alpha"/>'], 78, "'score' is missing"),
     (["-R", "-X", "<cib/>"], 103, "older than"),
     (["-C", "-o", "nosuch", "-X", "<a/>"], 105, "there is no section 'nosuch'"),
@@ -240,7 +242,7 @@ CHANGES = [
 
 
 @pytest.mark.parametrize(("arguments", "code", "expected"), CHANGES)
-def test_a_change_by_cibadmin_is_refused_and_nothing_is_stored(
+def test_invalid_cibadmin_change_is_not_stored(
     cib: Path, capsys: Captured, arguments: list[str], code: int, expected: str
 ) -> None:
     before = cib.read_text()
@@ -250,7 +252,7 @@ def test_a_change_by_cibadmin_is_refused_and_nothing_is_stored(
 
 
 @pytest.mark.parametrize(("line", "expected"), [row for row in REFUSED if "is in use by" not in row[1]])
-def test_a_line_of_a_file_of_the_shell_is_refused_with_its_number(
+def test_invalid_crm_script_reports_the_line_number(
     cib: Path, tmp_path: Path, capsys: Captured, line: str, expected: str
 ) -> None:
     before = cib.read_text()

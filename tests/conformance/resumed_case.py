@@ -1,7 +1,7 @@
-"""A recorded case of the scheduler as a cluster in the simulator, at the very moment of its record.
+"""Builds a simulated cluster in the state that a scheduler regression case recorded.
 
-The machines have in truth what the history says, the members hold its connections, and the DC has its status section.
-The executors remember nothing of it: what joins anew is probed.
+Resources and remote connections are active as the history shows, and the DC has the recorded status. The executors
+have no history, so a node that rejoins is probed.
 """
 
 from __future__ import annotations
@@ -15,28 +15,28 @@ from lxml import etree
 
 from cib.document import Document
 from cib.requests import Request
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from cib.values.attribute_names import base_name
 from cib.values.parameter_digests import WITH_REMOTE_NODES
 from crmd.events import ScheduleFailed
 from crmd.messages import ApplyCib, CibApplied
 from crmd.peer_messages import Order
-from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.orders import meta
+from crmd.recorded.remote_connection_results import CONNECTION
+from crmd.recorded.transition_actions import meta
 from heartbeat.messages import Quorum
 from ipc.timers import TimerFired
-from lab.simulator.policy import PolicyProcess
-from lab.simulator.replacing import replaced
+from lab.simulator.nodes.scheduler import SchedulerProcess
 from lrmd.messages import Operation, OrderStamp, outer_name
-from pengine.document.state import ClusterState
+from pengine.constants import PROMOTED
+from pengine.document.cluster_state import ClusterState
 from pengine.graph import BUNDLE_HOST, CRM_EVENT, RSC_OP, Graph
-from pengine.run import bundles
-from pengine.run.working import Node, Resource
 from pengine.scheduler import read_cluster, schedule
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import unpack
-from pengine.vocabulary import PROMOTED
+from pengine.working_set import bundles
+from pengine.working_set.cluster_model import Node, Resource
 from tests.conformance.staged_case import StagedCase, configure_what_agents_said, primitives, with_one_device
+from tests.simulation.patching import replaced
 
 NO_DATE = 1_800_000_000
 CHANGES = ("start", "stop", "promote", "demote", "migrate_to", "migrate_from")
@@ -50,7 +50,7 @@ Deed = tuple[str, str, str]
 
 def recorded(path: Path) -> etree._Element:
     """The case as it is."""
-    return in_present_form(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
+    return upgrade_with_status(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
 
 
 def _state(root: etree._Element) -> ClusterState:
@@ -102,7 +102,7 @@ class ResumedCase(StagedCase):
         has_quorum = self._record.get("have-quorum", "0") in ("1", "true")
         basis = "majority" if has_quorum else "none"
         self.quorum_of = lambda members: Quorum(has_quorum, basis, len(members), len(members), config_writes=True)
-        with replaced((PolicyProcess, "schedule", lambda _self, wanted: ScheduleFailed(wanted.request, "not yet"))):
+        with replaced((SchedulerProcess, "schedule", lambda _self, wanted: ScheduleFailed(wanted.request, "not yet"))):
             self._begin()
             self._connect()
             self.ask(self.acting_dc(), ApplyCib(1, (Request("replace", section="status", xml=self._status()),)))
@@ -142,7 +142,7 @@ class ResumedCase(StagedCase):
             name, container, node = outer_name(name, node.name), launcher.id, launcher.found.running_on[0]
         machine = self.all_machines[node.name]
         if machine.powered:
-            machine.resources.lay(name, container, promoted=resource.found.orig_role == PROMOTED)
+            machine.resources.mark_running(name, container, promoted=resource.found.orig_role == PROMOTED)
             if resource.found.failed:
                 machine.resources.active[name] = "dirty"
 
@@ -160,7 +160,7 @@ class ResumedCase(StagedCase):
                 continue
             start = Operation(resource.id, CONNECTION, "start", 0, 500, {}, told, transition_key="0:0:0:resumed")
             member = self.controller(holders[0])._member  # noqa: SLF001
-            member.connections.order(Order(OrderStamp(0, 0, "", 0), start), self.now)
+            member.connections.handle_request(Order(OrderStamp(0, 0, "", 0), start), self.now)
             self.give(holders[0], TimerFired("remote.search"))
         self.run(1000)
 

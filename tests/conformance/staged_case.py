@@ -1,4 +1,4 @@
-"""A recorded case of the scheduler as a cluster in the simulator: its configuration, on machines that run nothing."""
+"""Builds a simulated cluster with the configuration of a scheduler regression case and no active resources."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from lxml import etree
 
 from cib.configuration import remote_nodes
 from cib.document import Document
-from cib.upgrade.present_form import in_present_form
+from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from cib.values.attribute_names import base_name
-from lab.simulator.agents import AgentFault
-from lab.simulator.machine import SimulatedMachine
-from lab.simulator.stage import Stage
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.machine import SimulatedMachine
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import Operation, inner_name
-from pengine.run.working import Cluster, Resource
+from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
-from pengine.vocabulary import PRIMITIVE, PROMOTED
+from pengine.working_set.cluster_model import Cluster, Resource
 
 POWER = "staged-power"
 QUIET_MS = 3000
@@ -34,7 +34,7 @@ Place = tuple[str, str, bool]
 
 def configuration(path: Path) -> etree._Element:
     """The case without its past, with one device that fences all nodes; what agents had said of nodes is configured."""
-    root = in_present_form(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
+    root = upgrade_with_status(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
     cluster = schedule(unpack(Document.from_bytes(etree.tostring(root))), 0).cluster
     with_one_device(root, cluster)
     configure_what_agents_said(root, cluster)
@@ -140,7 +140,7 @@ class StagedCase(Stage):
             if len(nodes) > self.at_most[name]:
                 self.violations.append(f"{name} is active on {', '.join(sorted(nodes))}")
 
-    def _look_for_violations(self) -> None:
+    def _record_violations(self) -> None:
         """They are looked for where something starts."""
 
     def active(self) -> set[Place]:

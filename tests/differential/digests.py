@@ -1,7 +1,6 @@
-"""Gives the operations of a random history the digests that they would have, or others.
+"""Adds matching or mismatching parameter digests to a random operation history.
 
-The digests of what a document's own parameters make up are the engine's; where it were wrong, the other scheduler
-would find every such operation changed.
+Pacekeeper computes the matching digests. If they were wrong, Pacemaker would treat those operations as changed.
 """
 
 from __future__ import annotations
@@ -9,10 +8,10 @@ from __future__ import annotations
 from lxml import etree
 
 from cib.values.parameter_digests import operation_digest, restart_digest
-from pengine.run.working import Cluster, Resource
 from pengine.status.cluster import read_cluster
 from pengine.status.digest_check import current_parameters
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster, Resource
 from tests.differential.configuration import NOW, Document
 
 _CHANGED = "0123456789abcdef0123456789abcdef"

@@ -1,7 +1,7 @@
-"""Documents made by chance from a version's grammar, and the same with a mistake.
+"""Generates random CIBs from a schema, with or without an error.
 
-A document has every kind of element that the grammar allows somewhere, in the places where they are allowed, and means
-nothing; its ids are unique and its references lead somewhere.
+The CIBs cover every element type that the schema allows. Their ids are unique and their references resolve, but they
+are not meaningful configurations.
 """
 
 from __future__ import annotations
@@ -9,8 +9,10 @@ from __future__ import annotations
 import copy
 from random import Random
 
-from cib.grammar.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
-from cib.grammar.patterns import (
+from cib.tree.xml import Element, name_of, new_element
+from cib.validation.id_integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
+from cib.validation.relax_ng import cib_grammar
+from cib.validation.relax_ng_patterns import (
     NOT_ALLOWED,
     AttributePattern,
     ChoicePattern,
@@ -22,8 +24,6 @@ from cib.grammar.patterns import (
     Pattern,
     Value,
 )
-from cib.grammar.relax_ng import cib_grammar
-from cib.tree.xml import Element, name_of, new_element
 
 _DEEPEST = 12
 _REPEATED = (0, 1, 1, 2)

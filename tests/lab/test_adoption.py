@@ -1,4 +1,4 @@
-"""docs/user/from-pacemaker.md: from Corosync and Pacemaker to our cluster and back, under a client."""
+"""Runs from-pacemaker.md: replacing Corosync and Pacemaker, and rolling back, while a client uses the service."""
 
 from pathlib import Path
 
@@ -10,7 +10,7 @@ from tests.manual import block
 
 NEEDED = ("sbin/corosync", "sbin/pacemakerd", "sbin/nginx", "bin/redis-server")
 MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
-WATCHES = ("host/adopting/", "crmsh/levels/adoption.py", "docs/user/from-pacemaker.md")
+WATCHES = ("host/adoption/", "crmsh/levels/cluster_adopt.py", "docs/user/from-pacemaker.md")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
@@ -128,22 +128,22 @@ def start_pacemaker(site: Site, resources: str, constraints: str, corosync_conf:
 
 def come_over(site: Site) -> None:
     for name in site.names:
-        agree_to(site, block("from-pacemaker.md", "Then, on one node after the other:").commands, name)
+        agree_to(site, block("from-pacemaker.md", "## Replacing Pacemaker and Corosync").commands, name)
     site.says("crm_mon -1", "Stack: pacekeeper", "Online: [ node1 node2 ]")
-    site.do(block("from-pacemaker.md", "Then let the cluster work:"))
+    site.do(block("from-pacemaker.md", "Then end maintenance mode:"))
     site.settle()
 
 
 def go_back(site: Site) -> None:
     for name in site.names:
-        agree_to(site, block("from-pacemaker.md", "## Going back").commands, name)
+        agree_to(site, block("from-pacemaker.md", "## Rolling back to Pacemaker").commands, name)
     site.says("crm_mon -1", "Stack: corosync", "Online: [ node1 node2 ]")
-    site.do(block("from-pacemaker.md", "end its maintenance mode:"))
+    site.do(block("from-pacemaker.md", "end Pacemaker's maintenance mode:"))
     site.do("crm_resource --wait")
 
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
-def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() -> None:
+def test_pacemaker_cluster_migrates_and_rolls_back_without_downtime() -> None:
     members = [
         primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16"),
         primitive("daemon", "ocf:site:Daemon", password="lrm://"),
@@ -162,9 +162,9 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
             site.do("crm_resource --wait")
             before = site.do(PROCESSES, serving)
 
-            (trial,) = block("from-pacemaker.md", "what is in the way:").commands
+            (trial,) = block("from-pacemaker.md", "## Preparing the migration").commands
             told = site.do(f"{trial} 2>&1")
-            for part in ("daemon/password", "granted: T", "After=paths.service", "Restart= does not come along"):
+            for part in ("daemon/password", "granted tickets: T", "After=paths.service", "Restart= is not migrated"):
                 assert part in told
             assert "maintenance-mode" not in site.do("cibadmin --query")
 
@@ -176,7 +176,7 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
             assert "paths.service" in site.do("systemctl show heartbeat -p After")
             assert "heartbeat.service" in site.do("systemctl show nginx -p Before", serving)
             site.do("crm configure property batch-limit=7; crm_ticket -t U --grant --force")
-            assert "would go back" in site.do("crm cluster adopt --back --dry-run")
+            assert "would be rolled back" in site.do("crm cluster adopt --back --dry-run")
             site.everywhere("rm -r /var/lib/pacemaker/lrm/secrets/daemon")  # it has to come back from ours
 
             go_back(site)
@@ -193,7 +193,7 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
 
 @pytest.mark.long(seconds=90, watches=WATCHES)
 @pytest.mark.skipif(not Path("/usr/sbin/boothd").exists(), reason="needs Debian's booth-pacemaker")
-def test_booth_runs_on_while_its_site_comes_over() -> None:
+def test_booth_keeps_running_during_migration() -> None:
     booth = primitive("booth-ip", "ocf:heartbeat:IPaddr2", ip=BOOTH_ADDRESS, cidr_netmask="16")
     booth += primitive("booth", "ocf:pacemaker:booth-site")
     served = primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16")
@@ -221,8 +221,8 @@ def test_booth_runs_on_while_its_site_comes_over() -> None:
         assert "Failed" not in site.do("crm_mon -1")
 
 
-@pytest.mark.long(seconds=70, watches=("host/adopting/co",))
-def test_rings_of_ipv6_come_over() -> None:
+@pytest.mark.long(seconds=70, watches=("host/adoption/co",))
+def test_ipv6_links_are_migrated() -> None:
     with machines() as site:
         for number, name in enumerate(site.names, start=1):
             site.do(f"ip address add fd00:20::{number}/64 dev eth0 nodad", name)
@@ -236,9 +236,9 @@ def test_rings_of_ipv6_come_over() -> None:
         assert site.do("cat /run/nginx.pid", serving) == before
 
 
-@pytest.mark.long(seconds=70, watches=("host/adopting/co",))
+@pytest.mark.long(seconds=70, watches=("host/adoption/co",))
 @pytest.mark.parametrize("has", ["only addresses", "no nodelist"])
-def test_a_ring_whose_file_tells_little_of_its_nodes_comes_over(has: str) -> None:
+def test_migration_works_with_incomplete_nodelist(has: str) -> None:
     with machines() as site:
         entries = "".join(f"  node {{\n    ring0_addr: {site.lab[name].address}\n  }}\n" for name in site.names)
         totem = "totem {\n  version: 2\n  transport: udpu\n  token: 12000\n}\n"

@@ -1,4 +1,4 @@
-"""docs/user/from-pacemaker.md, "Keeping Corosync": both managers on one ring, with fencing that would work."""
+"""Runs "Keeping Corosync" in from-pacemaker.md, where both cluster managers share one ring and fencing is enabled."""
 
 import os
 import shutil
@@ -14,7 +14,7 @@ from tests.lab.test_adoption import COROSYNC_CONF, primitive, start_pacemaker
 from tests.manual import block
 
 MISSING = [name for name in ("corosync", "pacemakerd", "nginx") if not Path("/usr/sbin", name).exists()]
-WATCHES = ("host/adopting/", "crmsh/levels/adoption.py", "crmd/recorded/other_manager.py")
+WATCHES = ("host/adoption/", "crmsh/levels/cluster_adopt.py", "crmd/recorded/other_cluster_manager.py")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),
@@ -48,7 +48,7 @@ def come_over(site: Site, name: str) -> None:
 
 
 def go_back(site: Site, name: str) -> None:
-    agree_to(site, block("from-pacemaker.md", "## Going back").commands, name)
+    agree_to(site, block("from-pacemaker.md", "## Rolling back to Pacemaker").commands, name)
 
 
 def tempt(site: Site, *names: str) -> None:
@@ -76,7 +76,7 @@ def ring(site: Site) -> list[str]:
 
 def ours_works(site: Site) -> None:
     site.wait_online()
-    site.do(block("from-pacemaker.md", "Then let the cluster work:"))
+    site.do(block("from-pacemaker.md", "Then end maintenance mode:"))
     site.wait("the marks are gone", lambda: "runs-other-manager" not in site.ask("cibadmin --query"))
     site.settle()
     assert "pacekeeper-holds" not in site.do("cibadmin --query")
@@ -85,18 +85,18 @@ def ours_works(site: Site) -> None:
 def theirs_works(site: Site) -> None:
     site.wait_online()
     assert "pacekeeper" not in site.do("cibadmin --query --scope configuration")
-    site.do(block("from-pacemaker.md", "end its maintenance mode:"))
+    site.do(block("from-pacemaker.md", "end Pacemaker's maintenance mode:"))
     site.do("crm_resource --wait")
 
 
 @pytest.mark.long(seconds=240, watches=WATCHES)
-def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
+def test_migration_and_rollback_keep_corosync_and_resources_running() -> None:
     served = primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16")
     served += primitive("web", "systemd:nginx")
     with machines() as site:
         begin(site, f'<group id="all">{served}</group>{DLM}')
-        assert "--keep-corosync' replaces Pacemaker alone" in site.ask("pacekeeper crm cluster adopt --dry-run")
-        assert "lives on Corosync" not in site.do("pacekeeper crm cluster adopt --keep-corosync --dry-run 2>&1")
+        assert "--keep-corosync' to replace only Pacemaker" in site.ask("pacekeeper crm cluster adopt --dry-run")
+        assert "requires Corosync" not in site.do("pacekeeper crm cluster adopt --keep-corosync --dry-run 2>&1")
         before, corosync = read(site.lab.journal), ring(site)
         with page_is_never_away(site):
             come_over(site, "node1")
@@ -107,11 +107,11 @@ def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
             ours_works(site)
             assert site.do("crm cluster engine") == "corosync\n"
             assert "Failed" not in site.do("crm_mon -1")
-            assert "lives on Corosync" not in site.do("crm configure verify 2>&1")
+            assert "requires Corosync" not in site.do("crm configure verify 2>&1")
             assert "resource dlm is" in site.ask("crm cluster engine heartbeat --dry-run")
             site.do("crm configure property batch-limit=7")
 
-            assert "would go back to Pacemaker" in site.do("crm cluster adopt --back --dry-run")
+            assert "would be rolled back to Pacemaker" in site.do("crm cluster adopt --back --dry-run")
             go_back(site, "node1")
             tempt(site, "node1", "node2")
             go_back(site, "node2")
@@ -123,7 +123,7 @@ def test_pacemaker_alone_is_replaced_and_comes_back_under_a_client() -> None:
 
 
 @pytest.mark.long(seconds=600, watches=WATCHES)
-def test_a_node_of_either_kind_dies_half_way_forth_and_back() -> None:
+def test_node_failures_during_migration_and_rollback_move_no_resources() -> None:
     def dies_and_boots(name: str, *others: str) -> None:
         before = read(site.lab.journal)
         site.power_cut(name)
@@ -137,7 +137,7 @@ def test_a_node_of_either_kind_dies_half_way_forth_and_back() -> None:
     with machines(3) as site:
         begin(site, conf=OF_THREE.replace("12000", "8000"))
         site.do("systemctl stop pacemaker", "node3")
-        assert "does not run on node3" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
+        assert "is not running on node3" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
         site.do("systemctl start pacemaker", "node3")
         site.wait_running("of-node3", but_on="node1")
         site.wait("it is back", lambda: site.where("of-node3") == ["node3"])
@@ -173,7 +173,7 @@ systemctl enable sbd
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
 @pytest.mark.skipif(shutil.which("sbd") is None, reason="needs Debian's sbd")
-def test_sbd_has_to_watch_its_disk_alone_and_then_runs_on() -> None:
+def test_migration_requires_disk_only_sbd_and_keeps_it_running() -> None:
     with machines() as site:
         disk = site.lab.shared_disk(8)
         number = os.stat(disk).st_rdev
@@ -184,7 +184,7 @@ def test_sbd_has_to_watch_its_disk_alone_and_then_runs_on() -> None:
         said = site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
         assert "SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no" in said
         site.everywhere("printf '%s\\n' SBD_PACEMAKER=no SBD_SYNC_RESOURCE_STARTUP=no >>/etc/default/sbd")
-        assert "sbd watches the cluster" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
+        assert "sbd monitors the cluster" in site.ask("pacekeeper crm cluster adopt --keep-corosync -y")
         for name in site.names:
             site.do("systemctl restart corosync", name)
             site.wait_online(on=name)

@@ -1,4 +1,4 @@
-"""Every fence agent that is installed describes itself, and what is planned with it is what its description allows."""
+"""For every installed fence agent, the planned fencing steps match the agent's meta-data."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from xml.etree import ElementTree
 
 import pytest
 
-from manage.agents.metadata import agent_types, ask_fence_agent
+from manage.agents.metadata import agent_types, run_fence_agent
+from stonith.agent_metadata import MetadataError
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.device_registry import DeviceRegistry
 from stonith.events import DevicesChanged
-from stonith.metadata import MetadataError
 
 pytestmark = pytest.mark.lab
 
@@ -43,7 +43,7 @@ def described() -> dict[str, str]:
     if len(kinds) < 10:
         pytest.skip("fence-agents is missing")
     with ThreadPoolExecutor(4) as pool:
-        return dict(zip(kinds, pool.map(lambda kind: ask_fence_agent(kind, "metadata", {}).out, kinds), strict=True))
+        return dict(zip(kinds, pool.map(lambda kind: run_fence_agent(kind, "metadata", {}).out, kinds), strict=True))
 
 
 def plan(registry: DeviceRegistry, action: FenceAction, usable: list[Device], *, up: bool = False) -> str:
@@ -52,7 +52,7 @@ def plan(registry: DeviceRegistry, action: FenceAction, usable: list[Device], *,
     return ", ".join(f"{step.action} {step.device.id}" for step in ways[0]) if ways else ""
 
 
-def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, str]) -> None:
+def test_fencing_plans_match_each_agents_metadata(described: dict[str, str]) -> None:
     problems: list[str] = []
     for kind, text in described.items():
         device, power = Device("a", kind, {}), Device("power", "fence_apc", {})
@@ -61,8 +61,8 @@ def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, 
         both.configure(DevicesChanged((device, power), (TopologyLevel("node2", 1, ("a", "power")),)))
         try:
             for registry in (alone, both):
-                registry.learn(device, 0, text)
-                registry.learn(power, 0, described["fence_apc"])
+                registry.store_metadata(device, 0, text)
+                registry.store_metadata(power, 0, described["fence_apc"])
         except MetadataError as error:
             problems.append(f"{kind}: {error}")
             continue
@@ -90,12 +90,12 @@ def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, 
     assert problems == []
 
 
-def test_a_node_that_is_up_gets_back_what_agents_took_and_only_there_where_they_say_so(
+def test_unfencing_runs_from_another_node_unless_the_agent_requires_the_target(
     described: dict[str, str],
 ) -> None:
     for kind in TAKES_MORE_THAN_POWER & set(described):
         device, registry = Device("a", kind, {}), DeviceRegistry()
         registry.configure(DevicesChanged((device,)))
-        registry.learn(device, 0, described[kind])
+        registry.store_metadata(device, 0, described[kind])
         elsewhere = plan(registry, "on", [device], up=True)
         assert elsewhere == ("" if kind in ("fence_scsi", "fence_mpath") else "on a"), kind

@@ -1,4 +1,4 @@
-"""Two real nodes that lose each other, with an arbiter, then with an address of `ping`: the right one is fenced."""
+"""In a partitioned two-node cluster, the arbiter or a ping address determines which node is fenced."""
 
 import pytest
 
@@ -8,7 +8,7 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.mark.long(seconds=55, watches=("heartbeat/arbiter", "heartbeat/quorum/votes.py"))
-def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker) -> None:
+def test_arbiter_and_ping_address_choose_the_surviving_node(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab = cluster.lab
     third, router = lab.add_node("third"), lab.add_node("router")
@@ -31,7 +31,7 @@ def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker
 
     lab.cut("node1", "node2")  # its reset has undone a part
     lab[loser].start()
-    says(cluster, loser, f"{winner} serves: it has the vote of the arbiter third")
+    says(cluster, loser, f"{winner} is still active and holds the vote of the arbiter third")
     assert len(lab.fencings) == 1, "who comes up alone leaves the winner alone"
 
     lab.heal()
@@ -39,7 +39,7 @@ def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker
     lab.power_cut("third")
     arbiter.wait()
     for name in cluster.names:
-        says(cluster, name, "arbiter third: no answer; both nodes do without it")
+        says(cluster, name, "arbiter third: no answer; both nodes are operating without the arbiter")
     lab.cut("node1", "router")
     lab.cut("node1", "node2")
     lab.wait_for("the other one is fenced", lambda: len(lab.fencings) == 2)

@@ -1,4 +1,4 @@
-"""Bundles with podman: the host's executor runs what is inside, through the losses of container, daemons and host."""
+"""Tests Podman bundles, including recovery from container, daemon and host failures."""
 
 import re
 import time
@@ -9,20 +9,20 @@ from lxml import etree
 
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError, Node
-from lab.namespaces.remote_machines import Machine, add_machine
+from lab.namespaces.remote_nodes import Machine, add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE
-from tests.manual import block, inline
+from tests.manual import block
 
 pytestmark = pytest.mark.lab
 
 WATCHES = (
     "lrmd/containers/",
-    "pengine/run/bundles.py",
+    "pengine/working_set/bundles.py",
     "crmd/dc/remote/",
-    "crmsh/caller/in_bundle.py",
-    "crmd/serving/machine_rights.py",
+    "crmsh/invocation/bundle_restrictions.py",
+    "crmd/serving/remote_node_permissions.py",
 )
 INSIDE = """#!/bin/sh
 state=$HA_RSCTMP/$OCF_RESOURCE_INSTANCE
@@ -113,7 +113,7 @@ def failures(node: Node) -> list[str]:
     return sorted(each.get("op_key") for each in status(node).iter("failure"))
 
 
-def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: ClusterMaker) -> None:
+def test_agent_inherits_container_confinement_and_can_use_cluster_tools(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     node = cluster.lab["node1"]
     configure(node, PLAIN)
@@ -156,7 +156,7 @@ def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: Clu
 
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
-def test_a_container_that_dies_is_replaced_at_once(make_cluster: ClusterMaker) -> None:
+def test_killed_container_is_replaced_immediately(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     node = cluster.lab["node1"]
     configure(node, PLAIN.replace("--cap-add=NET_RAW", "--security-opt=no-new-privileges"))
@@ -175,7 +175,7 @@ def test_a_container_that_dies_is_replaced_at_once(make_cluster: ClusterMaker) -
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
-def test_a_promoted_replica_outlasts_the_daemons_and_is_replaced_with_its_host(make_cluster: ClusterMaker) -> None:
+def test_primary_survives_daemon_crashes_and_fails_over_when_its_host_is_lost(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     configure(cluster.lab["node1"], PROMOTABLE)
     names = wait_for_roles(cluster, cluster.lab["node1"], "Promoted", "Unpromoted")
@@ -226,8 +226,8 @@ location web-here web inf: node1
     assert failures(node) == []
 
 
-@pytest.mark.long(seconds=10, watches=("manage/configuration/images_check.py",))
-def test_verify_names_what_an_image_lacks(make_cluster: ClusterMaker) -> None:
+@pytest.mark.long(seconds=10, watches=("manage/configuration/bundle_image_check.py",))
+def test_verify_reports_programs_missing_from_an_image(make_cluster: ClusterMaker) -> None:
     containers.require_podman()
     node = make_cluster(1).lab["node1"]
     containers.set_up(node)
@@ -238,9 +238,8 @@ def test_verify_names_what_an_image_lacks(make_cluster: ClusterMaker) -> None:
         lines += f"primitive in-{name} ocf:heartbeat:Dummy\n"
         lines += f"bundle {name} podman image=localhost/{name}:1 primitive in-{name}\n"
     done = node.run(["crm", "configure"], stdin=f"{lines}verify\nrefresh\n")
-    assert re.findall(r"localhost/(\w+):1 has no (.*), which", done.stdout + done.stderr) == [
-        ("poor", "awk, ps"), ("bare", "sh"),
-    ]  # fmt: skip
+    warning = r"localhost/(\w+):1 lacks programs that resource agents need: add (.*) to the image"
+    assert re.findall(warning, done.stdout + done.stderr) == [("poor", "awk, ps"), ("bare", "sh")]
 
 
 DATABASE = "172.16.20.101"
@@ -323,9 +322,11 @@ def test_a_bundle_runs_on_a_remote_node() -> None:
         assert "node=b-0\n" in machine.node.run(["podman", "exec", "b-podman-0", "cat", "/tmp/environment"]).stdout
         assert failures(node) == []
 
-        before, joins = identity(machine.node), machine.log().count("is the owner")
+        before, joins = identity(machine.node), machine.log().count("now controls this remote node")
         node.kill_daemon("crmd")
-        lab.wait_for("the machine joins again", lambda: machine.log().count("is the owner") > joins, 30)
+        lab.wait_for(
+            "the machine joins again", lambda: machine.log().count("now controls this remote node") > joins, 30
+        )
         assert wait_for_roles(cluster, node, "Started") == ["db7"]
         assert identity(machine.node) == before
 
@@ -395,7 +396,7 @@ def test_a_replica_is_found_when_its_host_is_restarted_in_maintenance(make_clust
     assert [identity(host) for host in hosts] == ["", ""]
 
 
-@pytest.mark.long(seconds=90, watches=(*WATCHES, "docs/user/bundles.md", "pengine/placement/replica_roles.py"))
+@pytest.mark.long(seconds=90, watches=(*WATCHES, "docs/user/bundles.md", "pengine/placement/bundle_promotion.py"))
 @pytest.mark.parametrize("hosts", [3, 4], ids=["no-spare", "spare-host"])
 def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_cluster: ClusterMaker, hosts: int) -> None:
     containers.require_podman()
@@ -412,8 +413,8 @@ def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_clu
         containers.set_up(each)
         containers.add_image(each, "localhost/redis:7", image)
         each.run(["ip", "address", "add", f"192.168.1.{number}/24", "dev", "eth0"])
-        each.run(["bash", "-c", inline("bundles.md", "install -d")])
-    said = configure(node, block("bundles.md", "the node's executor runs the agent in the container").text)
+        each.run(["bash", "-c", block("bundles.md", "create a data directory").text])
+    said = configure(node, block("bundles.md", "Then define the bundle").text)
     assert "4 hosts have room for more than replicas=3" in said if hosts == 4 else said == ""
     written = []
 
@@ -441,7 +442,20 @@ def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_clu
     assert primary not in write("standby", hosts - 1)
     node.run(["crm", "--wait", "node", "online", primary.name], timeout=180)
 
-    primary, node, _ = write("return", 3)
+    write("return", 3)
+
+    # One step of a rolling upgrade.
+    upgraded = containers.busybox(settings | {"etc/version": "7.4"}, files | containers.libraries(*programs))
+    for each in lab.nodes.values():
+        containers.add_image(each, "localhost/redis:7.4", upgraded)
+        each.run(["bash", "-ec", block("bundles.md", "Tag the new image on every host").text])
+    restart = block("bundles.md", "restart the replicas one host at a time")
+    node.run(["bash", "-ec", restart.replacing({"node1": write("tag", 3)[-1].name}).text], timeout=360)
+    primary, node, last = write("upgrade", 3)
+    version = "podman exec $(podman ps --quiet) cat /etc/version"
+    versions = [each.run(["sh", "-c", version], check=False).stdout for each in (primary, node, last)]
+    assert sorted(versions) == ["", "", "7.4"]
+
     lab.power_cut(primary.name)
     lab.wait_for("the primary's host is fenced", lambda: bool(lab.fencings), 90)
     lab.wait_for("its replica is gone", lambda: all(host != primary.name for _, host in replicas(node)), 90)

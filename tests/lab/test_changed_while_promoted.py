@@ -1,4 +1,4 @@
-"""A restart for other parameters is finished, though the demote changes a score and so ends the transition."""
+"""A restart after a parameter change completes, although the demote changes a score and aborts the transition."""
 
 import pytest
 
@@ -8,10 +8,10 @@ from tests.lab.conftest import KEYS, TestCluster, cib, ha_cf
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.long(seconds=15, watches=("lrmd/as_started.py", "pengine/transition/config_check.py"))
+@pytest.mark.long(seconds=15, watches=("lrmd/start_parameters.py", "pengine/transition/configuration_changes.py"))
 def test_a_promoted_resource_is_restarted_with_its_new_parameters():
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1"]) as lab:
         lab.write_cluster_files(ha_cf(["node1"]), KEYS)
         lab.write_cib(cib(lab, fencing=False, first="node1"))

@@ -1,7 +1,6 @@
-"""Random faults on real processes; whatever happened, afterwards all is as it should be.
+"""Inject random faults into a real cluster and check that it recovers.
 
-A seed is printed. The same faults again: PACEKEEPER_CHAOS_SEED=7 .venv/bin/pytest tests/lab/test_chaos.py
-For longer: PACEKEEPER_CHAOS_ROUNDS=20.
+The test prints its seed. Set PACEKEEPER_CHAOS_SEED to repeat a run, and PACEKEEPER_CHAOS_ROUNDS for a longer one.
 """
 
 import os
@@ -14,7 +13,7 @@ import pytest
 from lab.namespaces.chaos import Chaos
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S, LabError
-from lab.namespaces.settled import Judge, NotSettled
+from lab.namespaces.recovery_checks import NotSettled, RecoveryChecker
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 
@@ -31,16 +30,16 @@ ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
     ids=["two-fenced", "three-fenced", "two-unfenced"],
 )
 @pytest.mark.both_engines(seconds=35)
-def test_after_random_faults_one_dc_runs_everything_once(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
+def test_cluster_converges_after_random_faults(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
     seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")
     cluster = make_cluster(count, fencing=fencing)
     chaos = Chaos(cluster.lab, random.Random(seed), RESOURCES, fencing=fencing)
-    judge = Judge(cluster.lab, RESOURCES, chaos.start_missing)
+    judge = RecoveryChecker(cluster.lab, RESOURCES, chaos.start_missing)
     sys.stdout.write(f"seed {seed}, {count} nodes, fencing {'on' if fencing else 'off'}\n")
     try:
         for _ in range(ROUNDS):
-            chaos.harm(faults=7)
-            chaos.make_good()
+            chaos.inject_faults(faults=7)
+            chaos.repair_all()
             settle(cluster.lab, chaos, judge)
             if count > 2 or not fencing:
                 # Two nodes that lost each other decide by fencing: the loser may have acknowledged a change.
@@ -50,7 +49,7 @@ def test_after_random_faults_one_dc_runs_everything_once(make_cluster: ClusterMa
         raise AssertionError("\n".join([f"seed {seed}: {error}", *chaos.history])) from error
 
 
-def settle(lab: Lab, chaos: Chaos, judge: Judge) -> None:
+def settle(lab: Lab, chaos: Chaos, judge: RecoveryChecker) -> None:
     """Everything that must hold. Failures are forgotten once, as by an operator: they may ban a resource."""
     took = judge.await_cluster(HANGS_S)
     chaos.put_online()

@@ -1,15 +1,17 @@
-"""The web console of a node, as systemd runs it, on a cluster that runs and then does not."""
+"""The console under systemd, while the cluster runs, stops and restarts."""
 
 from __future__ import annotations
 
 import json
+import re
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from lab.machine import Machine, wait_for
 from lab.namespaces.systemd_node import unavailable
+from lab.single_node import Machine, wait_for
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
 
@@ -33,7 +35,22 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         machine.close()
 
 
-def test_it_follows_the_cluster_and_goes_on_without_it(machine: Machine) -> None:
+@pytest.mark.long(seconds=25, watches=("docs/user/rest-api.md",))
+@pytest.mark.skipif(shutil.which("jq") is None, reason="jq is not installed")
+def test_the_rest_api_examples_run_unchanged(machine: Machine) -> None:
+    machine.run("crm", "-w", "configure", "primitive", "web", "ocf:pacekeeper:Dummy")
+    machine.run("crm", "console", "enable")
+    machine.run("sh", "-c", "echo secret | crm cluster remote password alice")
+    page = (Path(__file__).parents[2] / "docs/user/rest-api.md").read_text()
+    script = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL))
+    ran = machine.run("sh", "-ec", f"cd /run\n{script}")
+    assert ran.returncode == 0, ran.stderr
+    assert '"findings"' in ran.stdout
+    assert "web is stopped on node1" in ran.stdout
+    wait_for("web is disabled", lambda: "target-role=Stopped" in machine.run("crm", "configure", "show", "web").stdout)
+
+
+def test_the_console_survives_a_cluster_restart(machine: Machine) -> None:
     enabled = machine.run("crm", "console", "enable", str(PORT))
     assert enabled.stdout.startswith(f"https://node1:{PORT}\n"), enabled.stderr
     address = machine.run("crm", "console", "open").stdout.strip().replace("node1", "localhost")
@@ -66,9 +83,9 @@ def test_it_follows_the_cluster_and_goes_on_without_it(machine: Machine) -> None
     assert [line.split()[0] for line in processes.splitlines() if "console.service" in line] == ["pacekeeper-web"]
 
     machine.run("systemctl", "stop", "heartbeat")
-    wait_for("it says that the cluster is gone", lambda: "does not answer" in asked("/"))
+    wait_for("it says that the cluster is gone", lambda: "is not responding" in asked("/"))
     machine.run("systemctl", "start", "heartbeat")
-    wait_for("it follows again", lambda: "does not answer" not in asked("/"))
+    wait_for("it follows again", lambda: "is not responding" not in asked("/"))
 
     machine.run("crm", "console", "disable")
     assert machine.run("crm", "console", "status").returncode != 0

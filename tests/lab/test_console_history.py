@@ -1,4 +1,4 @@
-"""What the console tells of a real night: a node is lost and fenced, and what it ran is started elsewhere."""
+"""The console's history of a real node failure, fencing and failover."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.document_source import opened
+from console.cib_source import open_origin
 from lab.probe import boottime_ms
 from tests.lab.conftest import RESOURCES, ClusterMaker
+from tests.unit.console.test_history import let_in
 from tests.unit.console.test_pages import words
-from tests.unit.console.test_past import let_in
 
 pytestmark = pytest.mark.lab
 
 
-def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: ClusterMaker, tmp_path: Path) -> None:
+def test_history_shows_the_failover_its_cause_and_missing_nodes(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     on_node2 = {name for name, node in cluster.wait_running(on="node1").placements.items() if node == "node2"}
     since = boottime_ms()
@@ -34,7 +34,7 @@ def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: Clust
     shutil.copytree(places.state / "pengine", part / "pengine")
     shutil.copytree(places.cib, part / "cib")
     shutil.copy(node.file("/var/log/ha-log"), part / "ha-log.txt")
-    with opened(tmp_path / "report", "the night") as origin:
+    with open_origin(tmp_path / "report", "the night") as origin:
         browser = let_in(origin)
         answer = browser.get("/api/v1/history").json()
         assert [one["node"] for one in answer["missing"]] == ["node2"]
@@ -50,8 +50,8 @@ def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: Clust
             assert "node1" in why.partition("Why")[2]
 
 
-@pytest.mark.long(seconds=25, watches=("lab/console.py", "lab/forwarding.py", "console/cluster_feed.py"))
-def test_the_console_of_a_kept_lab_has_the_takeover_that_its_own_node_missed(make_cluster: ClusterMaker) -> None:
+@pytest.mark.long(seconds=25, watches=("lab/console.py", "lab/forwarding.py", "console/cluster_subscription.py"))
+def test_a_rejoined_node_shows_the_failover_that_it_missed(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab
     lab.power_cut("node1")

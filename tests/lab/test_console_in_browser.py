@@ -52,13 +52,13 @@ def lose_the_controller_and_then_the_cluster(lab: Lab, window: Window) -> None:
     killed = node.kill_daemon("crmd")
     lab.wait_for("there is another crmd", lambda: node.daemon_pids("crmd") not in ([], [killed]))
     node.pause("crmd")  # else it might be back before anybody has looked
-    window.wait_for("The cluster on node1 does not answer.")
+    window.wait_for("The cluster on node1 is not responding.")
     node.resume("crmd")
     window.wait_until(ALL_ANSWERS)
     node.stop()
-    window.wait_for("The cluster on node1 does not answer.")
+    window.wait_for("The cluster on node1 is not responding.")
     window.wait_for("Node node1 is offline")
-    assert window.says("Seen by node")
+    assert window.says("Reported by node")
     node.start()
     window.wait_until(ALL_ANSWERS)
     assert window.tell("isSame")
@@ -70,11 +70,11 @@ def lose_quorum(lab: Lab, window: Window) -> None:
     window.wait_for("crm node standby node2")
     for other in ("node2", "node3"):
         lab.cut("node1", other)
-    window.wait_for("This part of the cluster (node1) has no quorum.")
+    window.wait_for("This partition (node1) has no quorum.")
     window.wait(1000)
-    window.click("Standby of node2")
-    window.wait_for("Nothing can be changed: this part of the cluster has no quorum")
-    window.click("Now")
+    window.click("Put node2 in standby")
+    window.wait_for("Changes are not possible: this partition has no quorum")
+    window.click("Status")
     window.wait_until("location.pathname === '/'")
     lab.heal()
     window.wait_until(ALL_ANSWERS)
@@ -83,15 +83,15 @@ def lose_quorum(lab: Lab, window: Window) -> None:
 def lose_a_node_that_nothing_can_fence(lab: Lab, window: Window, lost: str) -> None:
     """It is said to be off; then what it ran, resource `four`, is started elsewhere."""
     lab.power_cut(lost)
-    window.wait_for(f"Node {lost} does not answer, and may still run")
+    window.wait_for(f"Node {lost} is not responding and may still be running")
     window.click("Fencing")
     window.wait_for(f"{lost} could not be fenced on ")
     assert window.says(lab.fencing_refused)
     window.tell("document.querySelector('[name=confirm]').focus()")
     window.type(lost)
     window.press("Enter")
-    window.wait_for(f"Done: {lost} is off")
-    assert window.says(f"{lost} counts as off from now on")
+    window.wait_for(f"Done: Confirm that {lost} is powered off")
+    assert window.says(f"The cluster now treats {lost} as powered off")
     window.click("Resources")
     row = "document.querySelector('tr[data-key=four]')?.innerText"
     window.wait_until(f"/Started\\s+node/.test({row}) && !{row}.includes('{lost}')")
@@ -105,25 +105,25 @@ def lose_the_node_that_serves_the_page(lab: Lab, window: Window, other: str) -> 
     window.tell("window.isSame = true")
     lab.power_cut("node1")
     window.wait(12_500)
-    window.wait_for("No answer from node1 since")
+    window.wait_for("No response from node1 since")
     window.click("Maintenance")
     assert window.tell("location.pathname") == "/nodes"
     beside = window.tab()
     beside.open(window.tell(f"[...document.querySelectorAll('#silence a')].find((it) => it.text === '{other}').href"))
     beside.wait_until(f"location.host === '{other}:{PORT}'")
     log_in(beside)
-    beside.wait_for(f"As {other} tells it")
+    beside.wait_for(f"Source: {other},")
     beside.close()
     window.show()
     give_address(lab, other)
-    while f"As {other} tells it" not in window.tell("document.body.textContent"):
+    while f"Source: {other}," not in window.tell("document.body.textContent"):
         window.wait(1000)
     assert window.tell("isSame")
-    assert window.says("You are alice")
+    assert window.says("Logged in as alice")
 
 
-@pytest.mark.long(seconds=60, watches=("console/web/static/", "console/cluster_feed.py"))
-def test_whatever_fails_the_page_says_so_and_leads_on(cluster: TestCluster, window: Window) -> None:
+@pytest.mark.long(seconds=60, watches=("console/web/static/", "console/cluster_subscription.py"))
+def test_pages_report_and_recover_from_daemon_link_and_node_failures(cluster: TestCluster, window: Window) -> None:
     lab = cluster.lab
     give_address(lab, "node1")
     window.open(CONSOLE)

@@ -1,4 +1,4 @@
-"""The second engine on a real Corosync: what only it can suffer. What holds on both has the marker `both_engines`."""
+"""Test failures that are specific to the Corosync stack. Tests for both stacks are marked `both_engines`."""
 
 import base64
 import os
@@ -10,15 +10,15 @@ import msgspec
 import pytest
 
 from heartbeat.messages import Status, StatusQuery
-from ipc.blocking import BlockingConnection
+from ipc.transport.blocking_client import BlockingConnection
 from lab.namespaces.journal import read, starts
 from lab.probe import boottime_ms
 from tests.lab.conftest import KEYS, RESOURCES, ha_cf
 
 pytestmark = pytest.mark.lab
-SHELL = ("heartbeat/corosync/", "heartbeat/daemon/on_corosync.py", "heartbeat/network/ring_links.py")
+SHELL = ("heartbeat/corosync/", "heartbeat/daemon/corosync_stack.py", "heartbeat/network/corosync_links.py")
 CONF = "/etc/corosync/corosync.conf"
-START = [sys.executable, "-Ic", "from heartbeat.corosync import service; service.start()"]
+START = [sys.executable, "-Ic", "from heartbeat.corosync import service_control; service_control.start()"]
 MB = 1_000_000
 
 
@@ -63,8 +63,8 @@ def wait_whole(cluster):
     cluster.wait_running(on="node1", since=boottime_ms())
 
 
-@pytest.mark.long(seconds=12, watches=(*SHELL, "heartbeat/checks.py", "heartbeat/command.py"))
-def test_what_keeps_a_node_from_starting_is_named(make):
+@pytest.mark.long(seconds=12, watches=(*SHELL, "heartbeat/preflight_checks.py", "heartbeat/command.py"))
+def test_startup_errors_name_their_cause(make):
     node = make(1, fencing=False, start=False).lab["node1"]
     good = node.file(CONF).read_text()
 
@@ -76,24 +76,24 @@ def test_what_keeps_a_node_from_starting_is_named(make):
         assert list(node.processes()) == []
         return done.stderr
 
-    assert "not in nodelist; expected a node with 'name: node1'" in refusal("name: node1", "name: other")
-    assert "nobody counts votes" in refusal("provider: corosync_votequorum", "")
-    assert "has no end" in refusal("system {", "system {\nmore {", "check")
+    assert "expected a nodelist entry that contains 'name: node1'" in refusal("name: node1", "name: other")
+    assert "votequorum is not enabled" in refusal("provider: corosync_votequorum", "")
+    assert "is not closed" in refusal("system {", "system {\nmore {", "check")
     assert "/etc/corosync/none" in refusal("version: 2", "version: 2\nkeyfile: /etc/corosync/none")
     node.run(["mkdir", "/run/corosync.pid"])
-    assert re.search("Corosync does not start .*lock file", refusal("", ""))
+    assert re.search("Corosync failed to start.*lock file", refusal("", ""))
     node.run(["rmdir", "/run/corosync.pid"])
-    assert "for engine corosync can be used" in node.run(["heartbeat", "check"]).stdout
+    assert "for engine corosync is valid" in node.run(["heartbeat", "check"]).stdout
     edit(node, "name: node1", "name: other")
     node.run(START)
-    assert "the running Corosync is other" in node.run(["heartbeat", "start"], check=False).stderr
+    assert "Corosync identifies this node as other" in node.run(["heartbeat", "start"], check=False).stderr
     node.reboot()
     node.run(["sh", "-c", "rm /usr/lib/*/libcpg.so.4*"])
-    assert "a library of Corosync 3 is missing (libcpg.so.4" in refusal("", "")
+    assert "a Corosync 3 library is missing (libcpg.so.4" in refusal("", "")
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_corosyncs_links_times_and_nodes_are_followed(make):
+def test_changes_to_corosync_links_timeouts_and_nodes_are_applied(make):
     cluster = make(2, start=False)
     lab = cluster.lab
     one, two = lab["node1"], lab["node2"]
@@ -114,7 +114,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
     lab.wait_for("a stream beside each", lambda: len(one.run(streams).stdout.splitlines()) == 2)
     before = status(one)
     assert (before.engine, before.commands) == ("corosync", "unencrypted")
-    assert "a node still runs on it" in one.run([*START[:2], START[2].replace("start", "stop")], check=False).stderr
+    assert "cannot stop Corosync while" in one.run([*START[:2], START[2].replace("start", "stop")], check=False).stderr
 
     rules = "add table inet f\nadd chain inet f in { type filter hook input priority 0; }\n"
     two.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in ip6 saddr fd00::1 drop\n")
@@ -127,13 +127,13 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
         third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: fd00::3"
         edit(node, "nodelist {", f"nodelist {{\nnode {{\n{third}\n}}")
     one.run(["/usr/sbin/corosync-cfgtool", "-R"])
-    lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 5830 ms" in log(two))
+    lab.wait_for("the reload", lambda: "reloaded: nodes n3, node1, node2; deadtime 5830 ms" in log(two))
     assert status(one).view == before.view
 
 
 @pytest.mark.long(seconds=12, watches=SHELL)
 @pytest.mark.parametrize("cipher", ["aes256", "none"])
-def test_commands_need_corosyncs_encryption_too(make, cipher):
+def test_remote_commands_require_corosync_encryption(make, cipher):
     lab = make(1, fencing=False, start=False).lab
     lab.corosync.totem = f"crypto_cipher: {cipher}\ncrypto_hash: sha256"
     lab.write_cluster_files(ha_cf(["node1"]), f"auth 1\n1 aes256-gcm {os.urandom(32).hex()}\n")
@@ -142,7 +142,7 @@ def test_commands_need_corosyncs_encryption_too(make, cipher):
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_daemon_that_stands_still_is_left_behind_and_begins_a_new_life(make):
+def test_paused_daemon_is_evicted_and_rejoins_as_a_new_incarnation(make):
     cluster = make(3)
     lab, node = cluster.lab, cluster.lab["node1"]
     lab.fencing_refused = "it is to come back"
@@ -157,7 +157,7 @@ def test_a_daemon_that_stands_still_is_left_behind_and_begins_a_new_life(make):
 
 
 @pytest.mark.long(seconds=20, watches=SHELL)
-def test_a_corosync_that_stood_still_ends_its_nodes_life(make):
+def test_paused_corosync_ends_the_nodes_incarnation(make):
     """Woken, it says that the others have left, while they were together all the time."""
     cluster = make(3)
     lab, node = cluster.lab, cluster.lab["node1"]
@@ -176,7 +176,7 @@ def test_a_corosync_that_stood_still_ends_its_nodes_life(make):
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_killed_daemon_is_fenced_although_its_corosync_stays(make):
+def test_node_with_a_killed_daemon_is_fenced_although_corosync_runs(make):
     cluster = make(3)
     lab, cause = cluster.lab, boottime_ms()
     lab.fencing_refused = "not yet"
@@ -191,7 +191,7 @@ def test_a_killed_daemon_is_fenced_although_its_corosync_stays(make):
 
 @pytest.mark.long(seconds=15, watches=SHELL)
 @pytest.mark.parametrize("fencing", [True, False])
-def test_corosyncs_end_is_the_nodes_end(make, fencing):
+def test_resources_fail_over_when_corosync_dies(make, fencing):
     cluster = make(2, fencing=fencing, start=False)
     lab, node = cluster.lab, cluster.lab["node1"]
     lab.write_cluster_files(ha_cf(cluster.names, extra="stop-grace 5\n"), KEYS)
@@ -200,14 +200,14 @@ def test_corosyncs_end_is_the_nodes_end(make, fencing):
     cause = boottime_ms()
     node.kill_daemon("corosync")
     wait_moved_from_node1(cluster, cause)
-    assert "Corosync has ended" in log(node)
+    assert "Corosync has exited" in log(node)
     assert [name for _, _, name in lab.fencings] == ["node1"] * fencing
     node.start()
     wait_whole(cluster)
 
 
 @pytest.mark.long(seconds=15, watches=(*SHELL, "heartbeat/daemon/reload.py"))
-def test_keys_and_ha_cf_are_taken_while_the_node_runs(make):
+def test_keys_and_ha_cf_are_reloaded_online(make):
     cluster = make(2)
     one, two = cluster.lab.nodes.values()
     view = status(one).view
@@ -226,7 +226,7 @@ def through_corosync(node):
 
 @pytest.mark.long(seconds=25, watches=SHELL)
 @pytest.mark.parametrize("port", ["open", "closed"])
-def test_a_large_document_costs_nobody_the_view(make, port):
+def test_large_cib_does_not_change_the_membership(make, port):
     cluster = make(3, start=False)
     lab = cluster.lab
     lab.corosync.token_ms = 3000
@@ -248,16 +248,18 @@ def test_a_large_document_costs_nobody_the_view(make, port):
     assert [status(node).view for node in lab.nodes.values()] == [view] * 3
 
 
-def test_what_corosyncs_queue_does_not_take_is_sent_later_in_order(make):
+def test_messages_rejected_by_a_full_corosync_queue_are_resent_in_order(make):
     node = make(1, start=False).lab["node1"]
     node.run(START)
     program = Path(__file__).with_name("crowded_group.py").read_text()
     assert node.run([sys.executable, "-I", "-"], stdin=program).stdout.splitlines() == ["try again", "all in order"]
 
 
-@pytest.mark.long(seconds=15, watches=(*SHELL, "heartbeat/network/other_engine.py", "heartbeat/daemon/shell.py"))
+@pytest.mark.long(
+    seconds=15, watches=(*SHELL, "heartbeat/network/stack_mismatch_detection.py", "heartbeat/daemon/base_daemon.py")
+)
 @pytest.mark.parametrize(("engine", "other"), [("corosync", "heartbeat"), ("heartbeat", "corosync")])
-def test_a_node_that_comes_with_another_engine_is_named_and_stops(make_cluster, engine, other):
+def test_joining_node_with_a_different_stack_is_reported_and_stops(make_cluster, engine, other):
     """The one that is there has quorum alone, as the new one would."""
     cluster = make_cluster(2, fencing=False, start=False, engine="heartbeat")
     lab, there, new = cluster.lab, cluster.lab["node1"], cluster.lab["node2"]
@@ -269,7 +271,7 @@ def test_a_node_that_comes_with_another_engine_is_named_and_stops(make_cluster, 
     cluster.wait_running(on="node1")
     new.run(["heartbeat", "start"], check=False)
     lab.wait_for("it stops", lambda: not new.daemon_pids("heartbeat"))
-    assert f"node1 runs on engine {engine}, and node2 on engine {other}: this node stops" in log(new)
+    assert f"node1 runs on engine {engine}, and node2 on engine {other}. Stopping this node" in log(new)
     assert f"node2 runs on engine {other}, and node1 on engine {engine}" in log(there)
     assert status(there).quorum.quorate
 

@@ -1,4 +1,4 @@
-"""Two nodes on a real Corosync: each row of the table in two-nodes.md, with `two_node` and with a quorum device."""
+"""Checks the Corosync failure table in quorum.md on two real nodes, with `two_node` and with a quorum device."""
 
 import re
 import time
@@ -16,7 +16,7 @@ from tests.lab.conftest import RESOURCES, TestCluster, cib, clusters
 from tests.manual import PAGES, block
 
 pytestmark = pytest.mark.lab
-WATCHES = ("heartbeat/corosync/node.py", "heartbeat/corosync/quorum.py", "heartbeat/corosync/views.py")
+WATCHES = ("heartbeat/corosync/node.py", "heartbeat/corosync/quorum.py", "heartbeat/corosync/membership.py")
 BOTH = ("node1", "node2")
 TOKEN_MS = 2000
 QUIET_S = 8
@@ -32,16 +32,16 @@ class Pair:
         lab = self.lab
         everything = cib(lab, fencing=fencing, first="node1").replace('rsc="service"', 'rsc-pattern=".*"')
         lab.write_cib(everything, BOTH)
-        quorum = block("two-nodes.md", "Without a third machine, corosync.conf has").text
+        quorum = block("quorum.md", "## Two nodes with Corosync").text
         if device:
             examples = {"192.0.2.7": lab.add_node("third").address, "192.0.2.1": lab.add_node("router").address}
-            quorum = block("two-nodes.md", "in the place of `two_node`:").replacing(examples).text
+            quorum = block("quorum.md", "With a third machine").replacing(examples).text
             quorum = quorum.replace("model: net", _SOONER).replace("tls: on", "tls: off")
         lines = quorum.partition("corosync_votequorum\n")[2].rpartition("}")[0]
         options = corosync.CorosyncOptions(TOKEN_MS, lines)
         nodes = {name: lab[name] for name in BOTH}
         for node in nodes.values():
-            text = corosync.lay(node, "logfile /var/log/ha-log\ninitdead 30\n", nodes, options)
+            text = corosync.write_files(node, "logfile /var/log/ha-log\ninitdead 30\n", nodes, options)
             node.file("/etc/ha.d/ha.cf").write_text(text)
 
     def state(self, name: str) -> ClusterState | None:
@@ -101,16 +101,16 @@ class Pair:
 
     def comes_to(self, outcome: str) -> None:
         """Words of the manual's table."""
-        if outcome == "both, together":
+        if outcome == "no change":
             time.sleep(QUIET_S)
             self.serves("node1", BOTH)
             assert (self.fenced, self.writes("node1"), self.writes("node2")) == ([], True, True)
-        elif outcome == "nobody":
+        elif outcome == "all resources stop":
             for name in (name for name in BOTH if self.lab[name].is_on):
                 self.stands_back(name)
             assert self.fenced == []
         else:
-            winner, loser = {"n1": BOTH, "n2": BOTH[::-1]}[outcome]
+            winner, loser = {"n1 continues": BOTH, "n2 continues": BOTH[::-1]}[outcome]
             self.lab.wait_for("one is fenced", lambda: bool(self.fenced))
             assert self.fenced == [loser]
             self.serves(winner, (winner,))
@@ -146,21 +146,21 @@ class Pair:
 
 Step = Callable[[Pair], object]
 STEPS: dict[str, Step] = {
-    "n1 loses its power": lambda pair: pair.lab.power_cut("node1"),
+    "n1 loses power": lambda pair: pair.lab.power_cut("node1"),
     "n1 hangs": lambda pair: pair.lab["node1"].pause(),
-    "n1 reaches nobody": Pair.isolate,
-    "n1 is not heard by n2, but hears it": lambda pair: pair.lab.cut("node1", "node2", both=False),
-    "the nodes don't hear each other": lambda pair: pair.lab.cut("node1", "node2"),
-    "the address does not answer n1": lambda pair: pair.lab.cut("node1", "router"),
-    "the address is off": lambda pair: pair.lose("router"),
-    "qnetd is out of reach of n1": lambda pair: pair.lab.cut("node1", "third"),
-    "qnetd is off": lambda pair: pair.lose("third"),
+    "n1 loses all connectivity": Pair.isolate,
+    "packets from n1 to n2 are dropped": lambda pair: pair.lab.cut("node1", "node2", both=False),
+    "the path between the nodes fails": lambda pair: pair.lab.cut("node1", "node2"),
+    "n1 cannot reach the router": lambda pair: pair.lab.cut("node1", "router"),
+    "the router is down": lambda pair: pair.lose("router"),
+    "n1 cannot reach qnetd": lambda pair: pair.lab.cut("node1", "third"),
+    "qnetd is down": lambda pair: pair.lose("third"),
 }
 
 
 def rows(column: int) -> list[tuple[str, str]]:
     """What happens, with who serves then; a dash stands where that can't happen."""
-    section = (PAGES / "two-nodes.md").read_text().partition("## On Corosync")[2]
+    section = (PAGES / "quorum.md").read_text().partition("## Two nodes with Corosync")[2]
     cells = [
         line.strip("| ").split(" | ") for line in section.partition("|---|---|---|\n")[2].split("\n\n")[0].split("\n")
     ]
@@ -186,21 +186,21 @@ def happens(pair: Pair, story: str, outcome: str) -> None:
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
 @pytest.mark.parametrize(("story", "outcome"), rows(1))
-def test_with_two_node(story: str, outcome: str) -> None:
+def test_documented_outcome_with_two_node(story: str, outcome: str) -> None:
     with paired(device=False) as pair:
         happens(pair, story, outcome)
 
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
 @pytest.mark.parametrize(("story", "outcome"), rows(2))
-def test_with_a_quorum_device(story: str, outcome: str) -> None:
+def test_documented_outcome_with_quorum_device(story: str, outcome: str) -> None:
     with paired(device=True) as pair:
         happens(pair, story, outcome)
 
 
 @pytest.mark.long(seconds=40, watches=WATCHES)
 @pytest.mark.parametrize("lost", BOTH)
-def test_with_a_quorum_device_the_return_of_a_node_takes_no_quorum_away(lost: str) -> None:
+def test_quorum_device_keeps_quorum_while_node_rejoins(lost: str) -> None:
     (other,) = set(BOTH) - {lost}
     with paired(device=True) as pair:
         pair.lab.power_cut(lost)
@@ -213,7 +213,7 @@ def test_with_a_quorum_device_the_return_of_a_node_takes_no_quorum_away(lost: st
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
-def test_without_fencing_the_loser_of_a_cut_has_stopped_before_the_winner_starts() -> None:
+def test_without_fencing_isolated_node_stops_before_peer_starts() -> None:
     with paired(device=True, fencing=False) as pair:
         pair.isolate()
         pair.serves("node2", ("node2",))
@@ -223,9 +223,9 @@ def test_without_fencing_the_loser_of_a_cut_has_stopped_before_the_winner_starts
 
 
 @pytest.mark.long(seconds=40, watches=WATCHES)
-def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_force() -> None:
+def test_lone_node_with_two_node_needs_confirmation_and_rejects_changes() -> None:
     with paired(device=False) as pair:
-        happens(pair, "the nodes don't hear each other", "n1")
+        happens(pair, "the path between the nodes fails", "n1 continues")
         pair.lab.cut("node1", "node2")  # its reset has undone a part
         pair.start("node2")
         pair.stands_back("node2")
@@ -233,14 +233,14 @@ def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_
 
         pair.lab.power_cut("node1")
         pair.lab.fencing_refused = "its board has no power either"
-        for line in block("two-nodes.md", "lets a node of `two_node` go on:").replacing({"n2": "node1"}).commands:
+        for line in block("quorum.md", "cancel the wait:").replacing({"n2": "node1"}).commands:
             pair.lab["node2"].run(["sh", "-c", line.replace("corosync-", "/usr/sbin/corosync-")])
         pair.serves("node2", ("node2",))
         assert not pair.writes("node2")
 
 
 @pytest.mark.long(seconds=50, watches=WATCHES)
-def test_with_a_quorum_device_who_comes_up_alone_serves_and_writes_only_by_force() -> None:
+def test_lone_node_with_quorum_device_runs_resources_and_rejects_changes() -> None:
     with paired(device=True) as pair:
         for name in BOTH:
             pair.lab.power_cut(name)
@@ -253,8 +253,8 @@ def test_with_a_quorum_device_who_comes_up_alone_serves_and_writes_only_by_force
         assert (pair.fenced, pair.writes("node2")) == (["node1"], False)
 
 
-@pytest.mark.long(seconds=40, watches=("crmsh/tools/dlm_stonith.py", "stonith/fenced_past.py"))
-def test_the_lock_manager_shares_the_fencing_of_a_failure_and_gets_another_for_a_later_one() -> None:
+@pytest.mark.long(seconds=40, watches=("crmsh/tools/dlm_stonith.py", "stonith/last_fencing_times.py"))
+def test_dlm_stonith_reuses_fencing_only_for_same_failure() -> None:
     with paired(device=False) as pair:
         lab = pair.lab
 

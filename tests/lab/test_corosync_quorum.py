@@ -21,8 +21,8 @@ needs_devices = pytest.mark.skipif(
     not (Path("/dev/fuse").exists() and shutil.which("corosync-qnetd")), reason="needs FUSE and corosync-qnetd"
 )
 SETTINGS = ("heartbeat/corosync/quorum_settings.py", "heartbeat/corosync/timeouts.py")
-WATCHDOG = (*SETTINGS, "heartbeat/corosync/minority_lease.py", "heartbeat/daemon/watchdog_feeder.py")
-PROMISE = "resets this node when it is cut off"
+WATCHDOG = (*SETTINGS, "heartbeat/corosync/watchdog_lease.py", "heartbeat/daemon/watchdog_feeder.py")
+PROMISE = "resets this node when the node is cut off"
 
 
 def shell(node, line):

@@ -1,4 +1,4 @@
-"""Disks that are full or out of date: what is refused, what is lost (nothing), and how it ends."""
+"""Test nodes whose disk is full, is read-only or holds an outdated CIB."""
 
 import pytest
 
@@ -31,7 +31,7 @@ def fill(node: Node, directory: str) -> None:
     assert probe.stderr.count("I/O error") == 3
 
 
-def test_a_full_disk_refuses_changes_stops_nothing_and_is_forgotten_when_there_is_room(
+def test_full_disk_rejects_changes_until_space_is_freed_and_stops_no_resource(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2, start=False)
@@ -51,8 +51,9 @@ def test_a_full_disk_refuses_changes_stops_nothing_and_is_forgotten_when_there_i
 
     cluster.lab.wait_for("a change is refused", is_refused)
     told = said[-1]
-    assert "is in force but is not kept, a crash may lose it: 2 of node1, node2 must keep it" in told
-    assert "these can't: node1 (No space left on device)" in told
+    assert "was applied but is not on enough disks, so a crash may lose it" in told
+    assert "2 of the nodes node1, node2 must store the change" in told
+    assert "these cannot: node1 (No space left on device)" in told
     node.run(["sh", "-c", f"rm {STATE}/filler* {STATE}/probe*"])
     change = ["crm", "configure", "property", "batch-limit=8"]
     cluster.lab.wait_for("changes are taken", lambda: other.run(change, check=False).returncode == 0)
@@ -61,7 +62,7 @@ def test_a_full_disk_refuses_changes_stops_nothing_and_is_forgotten_when_there_i
     assert {name: len(starts(read(cluster.lab.journal), name)) for name in RESOURCES} == dict.fromkeys(RESOURCES, 1)
 
 
-def test_a_file_system_that_turned_read_only_refuses_changes_until_it_can_be_written_again(
+def test_read_only_filesystem_rejects_changes_until_it_is_writable(
     make_cluster: ClusterMaker,
 ) -> None:
     cluster = make_cluster(2, start=False)
@@ -72,7 +73,7 @@ def test_a_file_system_that_turned_read_only_refuses_changes_until_it_can_be_wri
     node.run(["mount", "-o", "remount,ro", STATE])
     refused = other.run(["crm", "configure", "property", "batch-limit=7"], check=False)
     assert refused.returncode == 1
-    assert "these can't: node1 (Read-only file system)" in refused.stderr + refused.stdout
+    assert "these cannot: node1 (Read-only file system)" in refused.stderr + refused.stdout
     again = node.run(["crm", "configure", "property", "batch-limit=9"], check=False)
     assert "the configuration was not changed" in again.stderr + again.stdout
     node.run(["mount", "-o", "remount,rw", STATE])
@@ -84,7 +85,7 @@ def test_a_file_system_that_turned_read_only_refuses_changes_until_it_can_be_wri
     assert {name: len(starts(read(cluster.lab.journal), name)) for name in RESOURCES} == dict.fromkeys(RESOURCES, 1)
 
 
-def test_a_node_with_a_full_disk_takes_over_all_the_same(make_cluster: ClusterMaker) -> None:
+def test_resources_fail_over_to_a_node_with_a_full_disk(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]
     on_a_small_disk(cluster, node)
@@ -101,7 +102,7 @@ def test_a_node_with_a_full_disk_takes_over_all_the_same(make_cluster: ClusterMa
     )
 
 
-def test_a_disk_for_logs_that_is_full_disturbs_nobody(make_cluster: ClusterMaker) -> None:
+def test_full_log_disk_does_not_affect_the_cluster(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     node = cluster.lab["node1"]
     node.run(["mount", "-t", "tmpfs", "-o", "size=64k", "small", "/var/log"])
@@ -126,8 +127,8 @@ def test_a_disk_for_logs_that_is_full_disturbs_nobody(make_cluster: ClusterMaker
     cluster.lab.wait_for("the log goes on", lambda: node.run(log, check=False).stdout.strip() not in ("", "0"))
 
 
-@pytest.mark.long(seconds=26, watches=("crmd/dc/cib_choice.py",))
-def test_of_two_disks_the_newer_one_counts_whichever_node_starts_first(make_cluster: ClusterMaker) -> None:
+@pytest.mark.long(seconds=26, watches=("crmd/dc/newest_cib_selection.py",))
+def test_newer_cib_wins_even_if_the_outdated_node_starts_first(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].stop()
     cluster.lab["node2"].run(["crm", "configure", "property", "batch-limit=7"])

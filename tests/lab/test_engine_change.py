@@ -1,4 +1,4 @@
-"""docs/user/corosync.md, "Changing the engine"; and the units and the backup of a node on Corosync."""
+"""Runs "Switching the cluster stack" in corosync.md, and tests systemd units and backups with Corosync."""
 
 from pathlib import Path
 
@@ -10,7 +10,7 @@ from tests.lab.test_adoption_on_corosync import done_since, tempt
 from tests.lab.test_backup import FILE, back_up, fresh
 from tests.manual import block
 
-WATCHES = ("host/adopting/engine", "crmsh/levels/cluster_engine.py")
+WATCHES = ("host/adoption/engine", "crmsh/levels/cluster_engine.py")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
@@ -44,21 +44,21 @@ def runs_on(site: Site, engine: str) -> None:
 
 
 def to_corosync(site: Site) -> None:
-    site.typed(" && ".join(block("corosync.md", "## Changing the engine").commands), answers=["y"])
+    site.typed(" && ".join(block("corosync.md", "## Switching the cluster stack").commands), answers=["y"])
     runs_on(site, "corosync")
 
 
 @pytest.mark.long(seconds=200, watches=WATCHES)
-def test_the_engine_is_changed_forth_and_back_while_the_services_run() -> None:
+def test_stack_switches_in_both_directions_without_downtime() -> None:
     with cluster() as site:
         serve(site)
         before, ids = read(site.lab.journal), site.do(IDS)
         assert "not in maintenance mode" in site.ask("crm cluster engine corosync -y")
         told = site.do("crm cluster engine corosync --dry-run 2>&1")
-        assert "token 12000" in told
+        assert "a token timeout of 12000 ms" in told
         assert f"node2: id 2, {site['node2'].address}" in told
         site.do("crm maintenance on; systemctl stop heartbeat", "node2")
-        assert "node2 would come back on the old engine" in site.ask("crm cluster engine corosync -y")
+        assert "(node2) would restart with the old stack" in site.ask("crm cluster engine corosync -y")
         site.do("systemctl start heartbeat", "node2")
         site.wait_online()
 
@@ -72,7 +72,7 @@ def test_the_engine_is_changed_forth_and_back_while_the_services_run() -> None:
 
 
 @pytest.mark.long(seconds=240, watches=WATCHES)
-def test_a_change_that_breaks_off_is_taken_back_or_finished() -> None:
+def test_interrupted_switch_can_be_rolled_back_or_finished() -> None:
     def break_off() -> None:
         """node2 does not go: its unit refuses to stop. Who has typed the command does not wait for it."""
         site.do(f"printf '[Unit]\\nRefuseManualStop=yes\\n' >{BROKEN}; systemctl daemon-reload", "node2")
@@ -100,8 +100,8 @@ def test_a_change_that_breaks_off_is_taken_back_or_finished() -> None:
         assert done_since(site, before) == []
 
 
-@pytest.mark.long(seconds=300, watches=("host/placing/", "heartbeat/heartbeat.service", "host/backups/"))
-def test_a_node_on_corosync_follows_its_unit_and_comes_back_from_a_backup() -> None:
+@pytest.mark.long(seconds=300, watches=("host/install/", "heartbeat/heartbeat.service", "host/backups/"))
+def test_node_follows_corosync_unit_and_is_restored_from_backup() -> None:
     def resets() -> list[str]:
         return [node for node, _, what in done_since(site, before) if what == "power-off"]
 

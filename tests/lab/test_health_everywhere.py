@@ -53,10 +53,12 @@ class Administrator:
         return {each["code"] for each in json.loads(self.get("/api/v1/health", node) or "{}").get("findings", ())}
 
 
-@pytest.mark.long(seconds=150, watches=("host/health/", "crmd/daemon/health_monitor.py", "manage/status/node_findings"))
+@pytest.mark.long(
+    seconds=150, watches=("host/health/", "crmd/daemon/health_monitor.py", "manage/status/node_health_checks")
+)
 def test_all_interfaces_agree_and_the_advice_resolves_each_finding() -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1", "node2"]) as lab:
         lab.write_cluster_files(f"{HA_CF}node node1 node2\n", KEYS)
         lab.write_cib(cib(lab, fencing=True, first="node1").replace('interval="1s"', 'interval="10s"'))

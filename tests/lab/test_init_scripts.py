@@ -1,4 +1,4 @@
-"""Init scripts that hand their service to a real systemd, Debian's own among them: the cluster judges by what runs."""
+"""For init scripts that delegate to systemd, the cluster reports the actual state of the service."""
 
 import re
 from collections.abc import Iterator
@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.machine import Machine, wait_for
 from lab.namespaces.systemd_node import unavailable
+from lab.single_node import Machine, wait_for
 from tests.lab.test_debian_services import ANSWERS, DATABASE, PREPARATION, UNITS
 
 LACKING = [
@@ -100,9 +100,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
 
 @pytest.mark.long(seconds=12, watches=WATCHES)
 @pytest.mark.parametrize("name", AGENTS)
-def test_a_service_of_debian_that_is_killed_is_recovered_and_one_that_is_masked_fails(
-    machine: Machine, name: str
-) -> None:
+def test_killed_service_is_recovered_and_masked_service_fails(machine: Machine, name: str) -> None:
     script = AGENTS[name].partition(":")[2]
     add(machine, name, AGENTS[name])
     wait_told(machine, rf"\b{name}\s.*Started node1")
@@ -120,7 +118,7 @@ def test_a_service_of_debian_that_is_killed_is_recovered_and_one_that_is_masked_
 
 @pytest.mark.long(seconds=15, watches=WATCHES)
 @pytest.mark.parametrize("name", ["nginx", "apache"])
-def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Machine, name: str) -> None:
+def test_renamed_unit_is_monitored_through_its_init_script(machine: Machine, name: str) -> None:
     unit = UNITS[name]
     add(machine, name, f"systemd:{unit}")
     wait_told(machine, rf"{name}\s.*Started node1")
@@ -128,7 +126,12 @@ def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Mach
     if name == "apache":  # Debian's script can't start it without its unit
         sh(machine, "crm -w resource unmanage apache")
     sh(machine, f"systemctl kill {unit}")
-    wait_told(machine, r"apache\s.*Stopped" if name == "apache" else "`/etc/init.d/nginx status` the service does not")
+    wait_told(
+        machine,
+        r"apache\s.*Stopped"
+        if name == "apache"
+        else "`/etc/init.d/nginx status` reports that the service is not running",
+    )
     sh(machine, f"cd /lib/systemd/system; mv renamed.service {unit}.service; systemctl daemon-reload")
     sh(machine, f"crm -w resource manage {name}")
     wait_for("it answers again", lambda: holds(machine, ANSWERS[name]))
@@ -137,14 +140,14 @@ def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Mach
 
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
-def test_a_script_without_a_unit_says_itself_whether_it_runs(machine: Machine) -> None:
+def test_script_without_a_unit_is_monitored_with_its_status_action(machine: Machine) -> None:
     install(machine, "old", WITHOUT_UNIT)
     add(machine, "old", "lsb:old")
     wait_told(machine, "the service is not installed")
     sh(machine, "cp /bin/sleep /usr/local/bin/oldd; crm -w resource cleanup")
     wait_told(machine, r"old\s.*Started node1")
     sh(machine, "kill -9 $(cat /run/old.pid)")
-    wait_told(machine, "the service does not run")
+    wait_told(machine, "the service is not running")
     wait_for("it runs again", lambda: holds(machine, "pidof oldd"))
     sh(machine, "crm -w resource stop old; SYSTEMCTL_SKIP_REDIRECT=1 /etc/init.d/old start; crm -w resource refresh")
     wait_for("what was started past systemd is found and stopped", lambda: not holds(machine, "pidof oldd"))
@@ -152,7 +155,7 @@ def test_a_script_without_a_unit_says_itself_whether_it_runs(machine: Machine) -
 
 
 @pytest.mark.long(seconds=10, watches=WATCHES)
-def test_a_unit_is_stopped_although_the_name_has_gone_that_it_was_started_by(machine: Machine) -> None:
+def test_unit_is_stopped_after_its_alias_is_removed(machine: Machine) -> None:
     sh(machine, "ln -s web.service /etc/systemd/system/www.service; systemctl daemon-reload")
     add(machine, "www", "systemd:www")
     wait_told(machine, r"www\s.*Started node1")
@@ -163,7 +166,7 @@ def test_a_unit_is_stopped_although_the_name_has_gone_that_it_was_started_by(mac
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
 @pytest.mark.parametrize("is_found", [False, True], ids=["started", "found running"])
-def test_at_a_shutdown_the_cluster_stops_them_in_its_own_order(tmp_path: Path, is_found: bool) -> None:
+def test_shutdown_stops_services_in_the_clusters_order(tmp_path: Path, is_found: bool) -> None:
     """What is found running was started as earlier versions and the classic Heartbeat do it: by the script."""
     logged = LOGGED.format("db", 0).replace("ExecStart=/bin/sleep infinity", "")
     machine = Machine(tmp_path, {"app.service": LOGGED.format("app", 2), f"{DATABASE}.service.d/logged.conf": logged})

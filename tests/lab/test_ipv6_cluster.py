@@ -1,4 +1,4 @@
-"""Whole clusters on networks of IPv6, as people type it; and the way there beside a member that knows only IPv4."""
+"""Test clusters on IPv6 networks, and the migration to IPv6 with a member that supports only IPv4."""
 
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from tests.lab.test_first_cluster import crm, invited, is_online
 
 pytestmark = pytest.mark.lab
 
-WATCHES = ("heartbeat/network/", "heartbeat/addresses.py", "host/joining/")
+WATCHES = ("heartbeat/network/", "heartbeat/ip_addresses.py", "host/joining/")
 HA_CF = "/etc/ha.d/ha.cf"
 TIMES = "keepalive 300ms\ndeadtime 3\ninitdead 30\nauto_failback on\n"
 
@@ -42,7 +42,7 @@ def take(node: Node, ha_cf: str) -> None:
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
 @pytest.mark.parametrize("network", ["fd00:20::", "fe80::"], ids=["global", "link-local"])
-def test_machines_without_ipv4_become_a_cluster_and_hear_of_a_way_that_shrinks(network: str) -> None:
+def test_ipv6_only_cluster_forms_and_reports_an_mtu_problem(network: str) -> None:
     with Lab.create(["node1", "node2"]) as lab:
         lab.boot()
         give_ipv6(lab, network)
@@ -58,22 +58,25 @@ def test_machines_without_ipv4_become_a_cluster_and_hear_of_a_way_that_shrinks(n
         assert all(line.startswith("well ") for line in crm(second, "cluster check").splitlines())
 
         second.run(["ip", "link", "set", INTERFACE, "mtu", "1400"])
-        told = f"link ucast6 {INTERFACE}: packets of 1500 bytes do not get through to or from node2, those of 1400 do"
+        told = (
+            f"link ucast6 {INTERFACE}: MTU problem on the path to or from node2: "
+            "packets of 1500 bytes are dropped, but packets of 1400 bytes arrive"
+        )
         lab.wait_for("the status says it", lambda: told in shell(first, "heartbeat status"))
         crm(first, f"configure property stonith-enabled=false cluster-name={'long' * 1000}")
         assert "long" * 1000 in second.run(["cibadmin", "-Q"]).stdout
-        told = f"on link ucast6 {INTERFACE} packets of 1500 bytes do not get through between node1 and node2"
+        told = f"link ucast6 {INTERFACE} drops packets of 1500 bytes between node1 and node2"
         assert told in shell(second, "crm cluster health")
         said = shell(first, "crm cluster check")
         assert told in said
-        assert f"the MTU here, do not get through to node2 ({network}2)" in said
+        assert f"(the local MTU) do not reach node2 ({network}2)" in said
 
         crm(first, "cluster backup /root/saved")
         crm(second, "cluster leave -y")
         assert f"{network}2" not in first.file(HA_CF).read_text()
 
 
-def test_names_ping_addresses_and_the_arbiter_are_of_ipv6() -> None:
+def test_host_names_ping_addresses_and_the_arbiter_work_over_ipv6() -> None:
     with Lab.create(["node1", "node2", "third"]) as lab:
         links = f"ucast {INTERFACE} node1\nucast {INTERFACE} node2\n"
         more = f"ping third fe80::3%{INTERFACE} fd00:20::99\narbiter third\nnode node1 node2\n"
@@ -111,8 +114,8 @@ def test_names_ping_addresses_and_the_arbiter_are_of_ipv6() -> None:
                 third.kill()
 
 
-@pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/checks.py"))
-def test_the_last_ipv4_link_goes_only_after_the_last_released_member(tmp_path: Path) -> None:
+@pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/preflight_checks.py"))
+def test_last_ipv4_link_cannot_be_removed_while_a_member_lacks_ipv6(tmp_path: Path) -> None:
     try:
         commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
     except released.NotInHistory as error:
@@ -132,7 +135,7 @@ def test_the_last_ipv4_link_goes_only_after_the_last_released_member(tmp_path: P
         for line in ("heartbeat reload", "heartbeat check", "heartbeat restart", "crm cluster check"):
             done = new.run(line.split(), check=False)
             assert done.returncode, line
-            assert "no IPv4 link is left, and the version on old knows no other" in done.stdout + done.stderr, line
+            assert "no IPv4 link is left, which would disconnect old" in done.stdout + done.stderr, line
         assert f"link bcast {INTERFACE}: hears old\n" in shell(new, "heartbeat status")
         assert "network.refused" not in old.file("/var/log/pacekeeper/ha-log").read_text()
 

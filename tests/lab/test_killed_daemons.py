@@ -5,7 +5,7 @@ import pytest
 from lab.namespaces.journal import read
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import KEYS, ha_cf
 from tests.run import ROOT
@@ -43,7 +43,7 @@ def configure(lab, preferred, nodes=""):
 
 
 @pytest.mark.long(
-    seconds=60, watches=("heartbeat/heartbeat.service", "heartbeat/last_words.py", "heartbeat/daemon/after_exit.py")
+    seconds=60, watches=("heartbeat/heartbeat.service", "heartbeat/last_words.py", "heartbeat/daemon/crash_cleanup.py")
 )
 def test_a_killed_unit_stops_its_resources_and_reports_a_failed_stop():
     with Lab.create(["node1"], Node) as lab:

@@ -1,9 +1,9 @@
-"""A guest that has been there and back migrates again between real daemons, and an administrator interferes."""
+"""Live migration between real nodes leaves the guest on one node, even if it is interrupted or fails."""
 
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.settled import LOG
+from lab.namespaces.recovery_checks import LOG
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -73,12 +73,13 @@ class Hosts:
 
 
 @pytest.mark.long(
-    seconds=15, watches=("pengine/status/migration_history.py", "pengine/transition/announcements.py", "crmd/recorded/")
+    seconds=15,
+    watches=("pengine/status/migration_history.py", "pengine/transition/migration_announcements.py", "crmd/recorded/"),
 )
 @pytest.mark.parametrize("target", ["of today", "released"])
-def test_a_live_migration_ends_in_one_place(target, tmp_path, request):
+def test_guest_runs_on_exactly_one_node_after_each_migration(target, tmp_path, request):
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     (tmp_path / "Guest").write_text(AGENT)
     with Lab.create(NAMES) as lab:
         if target == "released":

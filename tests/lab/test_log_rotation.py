@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from host.placing.system_files import settings
-from ipc.distribution import DEBIAN
+from host.install.system_files import settings
+from ipc.system.linux_distribution import DEBIAN
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from tests.lab import released
 
 pytestmark = pytest.mark.lab
@@ -16,10 +16,10 @@ pytestmark = pytest.mark.lab
 OPEN_FILES = ["sh", "-c", "readlink /proc/[0-9]*/fd/* || true"]
 
 
-@pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/placing/system_files.py", "ipc/output.py"))
+@pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/install/system_files.py", "ipc/log/rotation.py"))
 def test_rotation_reopens_all_logs_and_applies_no_edit(tmp_path_factory):
     if reason := available() or ("" if shutil.which("logrotate") else "logrotate is missing"):
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     try:
         versions = {f"v{each[:7]}": released.make(tmp_path_factory.mktemp("v"), each) for each in released.RELEASES}
     except released.NotInHistory as error:

@@ -1,4 +1,4 @@
-"""Several users of one cluster: none shuts out the others, and it is written down who did what."""
+"""One user cannot lock out the others, and the audit log attributes each change to its user."""
 
 import re
 import subprocess
@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from crmd.serving.quotas import CONNECTIONS_MAX
+from crmd.serving.client_quotas import CONNECTIONS_MAX
 from lab.namespaces.node import Node
 from tests.lab.conftest import ClusterMaker
 from tests.lab.test_remote_clients import said
@@ -52,7 +52,7 @@ def log_of(node: Node, event: str) -> list[str]:
     return [line for line in text.splitlines() if f"[{event} " in line]
 
 
-def test_who_holds_all_connections_stops_neither_root_nor_agents(make_cluster: ClusterMaker) -> None:
+def test_connection_exhaustion_blocks_neither_root_nor_agents(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(2).lab
     node = lab["node1"]
     if node.directories().crmd_socket.stat().st_gid == 0:
@@ -67,10 +67,10 @@ def test_who_holds_all_connections_stops_neither_root_nor_agents(make_cluster: C
         said(node, "crm configure clone roles two-roles meta promotable=true")
         lab.wait_for("the agents' scores are there", lambda: "Promoted: [ " in said(node, "crm_mon -1"))
     (line,) = log_of(node, "tool.no_room")
-    assert re.search(rf"uid{READER} .* door=crmd.socket uid={READER} pid=\d+ program=", line)
+    assert re.search(rf"uid{READER}: .* door=crmd.socket uid={READER} pid=\d+ program=", line)
 
 
-def test_log_and_history_tell_who_did_it(make_cluster: ClusterMaker) -> None:
+def test_log_and_history_record_the_user(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(2).lab
     first, second = lab["node1"], lab["node2"]
     said(second, "crm resource move three node1")

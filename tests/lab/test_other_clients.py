@@ -1,4 +1,4 @@
-"""Debian's own crmsh and pcs, unmodified, do on a cluster of ours what they do on Pacemaker."""
+"""Debian's unmodified crmsh and pcs work with Pacekeeper as they do with Pacemaker."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from crmsh.tools import crm_mon
 from heartbeat.messages import Engine
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.forked_client import ForkedClient, forked_client
 
@@ -101,7 +101,7 @@ def test_everyday_commands_work(name: str, engine: Engine, tmp_path: Path) -> No
     if not Path(f"/var/lib/dpkg/info/{name}.list").exists() or shutil.which("crm_mon", path="/usr/sbin") is None:
         pytest.skip(f"needs Debian's {name}")
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     commands = list(listed(name))
     known = [command for command in commands if any(each.startswith(FAILS) for each in command.expected)]
     assert len(known) <= (1 - WORKING) * len(commands)

@@ -1,4 +1,4 @@
-"""People in real browsers at the consoles of a real cluster: logins, orders, drafts, tabs, strangers, no scripts."""
+"""Browser tests against a real cluster: logins, actions, drafts, tabs, CSRF and use without JavaScript."""
 
 from __future__ import annotations
 
@@ -108,12 +108,12 @@ def follow(window: Window, *ways: str) -> None:
 
 
 @pytest.mark.long(seconds=15, watches=("console/web/",))
-def test_a_login_ends_with_its_password_and_what_was_typed_stays(house: House, browser: Chromium) -> None:
+def test_a_password_change_ends_the_session_and_preserves_input(house: House, browser: Chromium) -> None:
     window = visit(browser, "erin", "/resources")
     window.tell("document.querySelector('main input[name=text]').focus()")
     window.type("fo")
     house.crm("cluster", "remote", "password", "erin", on="node1", stdin="another one\n")
-    window.wait_for("You are not logged in any more.")
+    window.wait_for("Your session has ended.")
     assert window.tell("document.querySelector('main input[name=text]').value") == "fo"
     window.click("Log in")
     window.wait_until("location.pathname === '/login'")
@@ -123,13 +123,13 @@ def test_a_login_ends_with_its_password_and_what_was_typed_stays(house: House, b
     window.wait_until("location.pathname === '/login'")
 
 
-def test_five_wrong_passwords_are_enough_and_an_address_counts_once(house: House, browser: Chromium) -> None:
+def test_logins_are_throttled_and_links_work_once(house: House, browser: Chromium) -> None:
     address = house.crm("console", "open").strip()
     window, other = browser.window(), browser.window()
     window.open(address)
-    window.wait_for("You are root")
+    window.wait_for("Logged in as root")
     other.open(address)
-    other.wait_for("used already")
+    other.wait_for("already used")
     for _ in range(5):
         other.open(f"{THERE}/login")
         log_in(other, "open")
@@ -145,7 +145,7 @@ def test_seven_tabs_hidden_ones_and_a_laptop_that_slept(house: House, browser: C
     for _ in range(7):  # a browser has six connections to one address
         tab = window.tab()
         tab.open(f"{HERE}/nodes")
-        tab.wait_for("2 of 2 are there")
+        tab.wait_for("2 of 2 online")
         tabs.append(tab)
     house.rename("of seven")
     tabs[-1].wait_until("document.title.endsWith('of seven')")
@@ -171,19 +171,19 @@ def test_seven_tabs_hidden_ones_and_a_laptop_that_slept(house: House, browser: C
     window.do("Network.emulateNetworkConditions", offline=False, **network)
     window.wait(5_000)
     window.wait_until("document.title.endsWith('after an hour')")
-    assert not window.says("No answer from")
+    assert not window.says("No response from")
 
 
-def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chromium) -> None:
+def test_live_updates_preserve_focus_and_input(house: House, browser: Chromium) -> None:
     rows = "[...document.querySelectorAll('main tr[data-key] th a')].map((each) => each.textContent.trim()).join()"
     window = visit(browser, page="/resources")
     before = window.tell(rows)
     window.tell("document.querySelector('main tr[data-key=four] a').focus()")
     house.crm("configure", "primitive", "fifth", "ocf:lab:Logged", "params", f"lab={house.lab.directory}")
-    window.wait_for("change: show")
+    window.wait_for("Show 1 change")
     assert window.tell(rows) == before
     assert window.tell("document.activeElement.textContent.trim()") == "four"
-    window.click("1 change: show")
+    window.click("Show 1 change")
     window.wait_until(f"{rows} === '{before},fifth'")
     window.open(HERE)
     window.wait_until(READY)
@@ -196,7 +196,7 @@ def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chrom
     assert window.tell("document.activeElement.value") == "fo"
 
 
-def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser: Chromium) -> None:
+def test_new_interruptions_require_confirmation_without_javascript(house: House, browser: Chromium) -> None:
     window, before = browser.window(scripts=False), house.stops("four")
     window.open(house.crm("console", "open", on="node1").strip())
     wait_until_nothing_is_wrong(window)
@@ -207,7 +207,7 @@ def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser
     window.wait_for("four is stopped on")
     house.crm("configure", "order", "later", "four", "one")
     window.click("Stop four")
-    window.wait_for("More would be interrupted now than you were shown.")
+    window.wait_for("It would now interrupt more resources than the previous preview showed.")
     assert house.stops("four") == before
     window.click("Stop four")
     window.wait_for("Done: Stop four")
@@ -216,7 +216,7 @@ def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser
     window.wait_until("location.pathname === '/login'")
 
 
-def test_pressing_twice_losing_the_answer_and_going_back_do_it_once(house: House, browser: Chromium) -> None:
+def test_double_clicks_and_retries_run_an_action_once(house: House, browser: Chromium) -> None:
     order, before = "/act?action=resource.restart&name=three", house.stops("three")
     window = visit(browser, page=order)
     window.tell("{ const button = document.querySelector('main form button'); button.click(); button.click(); }")
@@ -240,25 +240,25 @@ def test_pressing_twice_losing_the_answer_and_going_back_do_it_once(house: House
 def draft(window: Window, priority: str) -> None:
     """Have one with another priority of `three`."""
     window.open(f"{HERE}/drafts/new?object=three")
-    window.wait_for("Change three")
+    window.wait_for("Edit three")
     window.wait_until(READY)
     window.tell("document.querySelectorAll('main details').forEach((each) => (each.open = true))")
     window.tell("document.querySelector('[name=\"meta.priority\"]').select()")
     window.type(priority)
     with window.leaving():
         window.press("Enter")
-    window.wait_for("What it leads to")
+    window.wait_for("Save for later")
 
 
 def apply(window: Window) -> None:
     """The draft that it shows, once somebody has had the time to read it."""
-    window.wait_for("What it leads to")
+    window.wait_for("Save for later")
     follow(window, "Apply")
     window.wait_for("Done: Apply the draft of three")
 
 
 @pytest.mark.long(seconds=16, watches=("console/drafts/",))
-def test_two_people_change_the_same_and_one_takes_it_back(house: House, browser: Chromium) -> None:
+def test_two_users_resolve_conflicting_drafts(house: House, browser: Chromium) -> None:
     alice, bob = visit(browser), visit(browser, "bob")
 
     def three() -> str:
@@ -269,11 +269,11 @@ def test_two_people_change_the_same_and_one_takes_it_back(house: House, browser:
     apply(alice)
     assert "priority=5" in three()
     assert "primitive other" in house.crm("configure", "show", "other")
-    for button, value in ("Take theirs", "6"), ("Take yours", "7"):
+    for button, value in ("Keep theirs", "6"), ("Keep yours", "7"):
         draft(alice, "7")
         draft(bob, "6")
         apply(bob)
-        alice.wait_for("Somebody else has changed primitive three as well")
+        alice.wait_for("Conflict: another user has also changed primitive three")
         assert not alice.tell("!!document.querySelector('[name=expect]')")
         alice.click(button)
         alice.wait_until(f"!document.querySelector('main .three') && {READY}")
@@ -283,15 +283,15 @@ def test_two_people_change_the_same_and_one_takes_it_back(house: House, browser:
         house.crm("resource", "meta", "three", "delete", "priority")
 
 
-def test_a_change_is_taken_back_under_later_ones(house: House, browser: Chromium) -> None:
+def test_undo_preserves_later_changes(house: House, browser: Chromium) -> None:
     window = visit(browser)
     for priority in ("3", "4"):
         house.crm("resource", "meta", "three", "set", "priority", priority)
         house.wait_until_kept(f'value="{priority}"')
     house.rename("later")
     house.wait_until_kept("later")
-    follow(window, "History", "Changes", "Changed three", "Take back this change", "Take back: three")
-    window.wait_for("Done: Take back: three")
+    follow(window, "History", "Changes", "Changed three", "Undo this change", "Undo: three")
+    window.wait_for("Done: Undo: three")
     assert "priority=3" in house.crm("configure", "show", "three")
     assert "later" in house.crm("configure", "show", "cib-bootstrap-options")
     house.crm("resource", "meta", "three", "set", "priority", "9")
@@ -299,7 +299,7 @@ def test_a_change_is_taken_back_under_later_ones(house: House, browser: Chromium
     follow(window, "History", "Changes")
     changes = "[...document.querySelectorAll('main li a')].filter((it) => it.textContent === 'Changed three')"
     window.tell(f"{changes}[1].click()")
-    window.wait_for("This can't be taken back by itself")
+    window.wait_for("This change cannot be undone on its own")
 
 
 LONG = f"שלום-{'y' * 10_000}"
@@ -317,7 +317,7 @@ esac
 """
 
 
-def test_whatever_a_cluster_says_is_text_and_fits(house: House, browser: Chromium, tmp_path: Path) -> None:
+def test_hostile_text_is_escaped_and_fits(house: House, browser: Chromium, tmp_path: Path) -> None:
     for name, text in ("agent", AGENT), ("said", f"{HOSTILE}{'x' * 10_000}\n"):
         (tmp_path / name).write_text(text)
     house.lab.install_script(tmp_path / "agent", "/usr/lib/ocf/resource.d/lab/Hostile")
@@ -348,7 +348,7 @@ def test_whatever_a_cluster_says_is_text_and_fits(house: House, browser: Chromiu
         assert window.tell("document.documentElement.scrollWidth") <= 320, address
 
 
-def test_pages_of_others_can_neither_read_nor_order_nor_frame(house: House, browser: Chromium) -> None:
+def test_other_origins_cannot_read_write_or_frame(house: House, browser: Chromium) -> None:
     window = visit(browser)
     window.do("Page.setBypassCSP", enabled=True)
     window.open(f"{THERE}/login")
@@ -363,9 +363,9 @@ def test_pages_of_others_can_neither_read_nor_order_nor_frame(house: House, brow
         "{ const form = document.createElement('form'); form.method = 'post';"
         f"form.action = '{HERE}/logout'; document.body.append(form); form.submit(); }}"
     )
-    window.wait_for("Another page can change nothing here")
+    window.wait_for("Cross-origin request rejected")
     window.open(HERE)
-    window.wait_for("You are alice")
+    window.wait_for("Logged in as alice")
     window.complaints.clear()
 
 
@@ -381,27 +381,27 @@ def press(window: Window, *ways: str) -> None:
 
 
 @pytest.mark.long(seconds=14, watches=("console/web/",))
-def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Chromium) -> None:
+def test_common_tasks_work_by_keyboard(house: House, browser: Chromium) -> None:
     window = visit(browser)
     house.breaks("four")
-    window.wait_for("four runs nowhere")
+    window.wait_for("four is not running")
     house.lab["node1"].run(["crm_resource", "--wait"])  # it is so between two attempts, too
     house.is_mended("four")
-    press(window, "Try four again", "Try four again")
-    window.wait_for("Done: Try four again")
+    press(window, "Clean up four", "Clean up four")
+    window.wait_for("Done: Clean up four")
     wait_until_nothing_is_wrong(window)
 
     window.press("g", "s")
-    window.wait_for("2 of 2 are there")
-    press(window, "node2", "Patch it", "Move its services away")
-    window.wait_for("Nothing runs on node2: you may patch it now.")
-    press(window, "It is patched: let it run services")
-    window.wait_for("node2 takes part again.")
+    window.wait_for("2 of 2 online")
+    press(window, "node2", "Patch node", "Put in standby")
+    window.wait_for("No resources are running on node2. You can patch it now.")
+    press(window, "Bring online")
+    window.wait_for("node2 is back in service.")
 
     window.press("g", "r")
     window.wait_for("fence_lab")
-    press(window, "three", "Change its configuration")
-    window.wait_for("Change three")
+    press(window, "three", "Edit configuration")
+    window.wait_for("Edit three")
     window.go_to("19 more")
     window.press("Enter")
     window.go_to("meta.priority")
@@ -444,7 +444,7 @@ LISTEN = """(() => {
 
 
 @pytest.mark.long(seconds=30, watches=("console/web/",))
-def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: House, browser: Chromium) -> None:
+def test_acls_block_actions_and_hide_objects(house: House, browser: Chromium) -> None:
     logged = ("ocf:lab:Logged", "params", f"lab={house.lab.directory}")
     house.crm("configure", "primitive", HIDDEN, *logged)
     house.crm(
@@ -453,7 +453,7 @@ def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: H
     house.crm("configure", "acl_target", "dave", "most")
     root = browser.window(DESK)
     root.open(house.crm("console", "open", on="node1").strip())
-    for ways in ("Access", "carol", "Look", "Let carol look"), ("Access", *["Switch access lists on"] * 2):
+    for ways in ("Access", "carol", "Read-only access", "Give carol read-only"), ("Access", *["Enable ACLs"] * 2):
         follow(root, *ways)
         root.wait_for("Done")
 
@@ -469,7 +469,7 @@ def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: H
     dave.tell(ASK + LISTEN)
     house.crm("resource", "stop", HIDDEN)
     house.crm("resource", "stop", "three")
-    dave.wait_until("told.includes('four does not run')")
+    dave.wait_until("told.includes('four is not running')")
     naming = json.loads(dave.tell(f"{READ_ALL}('{HIDDEN}')"))
     assert naming == [f"/resources/{HIDDEN}"]  # as of a name that nothing has
     unknown, asked = (

@@ -1,4 +1,4 @@
-"""Private attributes and those until the next start, by tools and agents, also with released members."""
+"""Test private and transient node attributes through tools and agents, including with released members."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,7 +13,11 @@ from tests.lab.conftest import KEYS, ha_cf
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 NAMES = ["node1", "node2"]
-WATCHES = ("crmd/dc/private_changes.py", "crmd/serving/private_requests.py", "crmsh/tools/attrd_updater.py")
+WATCHES = (
+    "crmd/dc/private_attribute_updates.py",
+    "crmd/serving/private_attribute_requests.py",
+    "crmsh/tools/attrd_updater.py",
+)
 DEBIANS_CRM = Path("/usr/sbin/crm")
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="o"><nvpair id="o-s" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
@@ -76,7 +80,7 @@ class Pair:
 @contextmanager
 def pair(agent: Path) -> Iterator[Pair]:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     agent.write_text(AGENT)
     with Lab.create(NAMES) as lab:
         lab.write_cluster_files(ha_cf(NAMES, initdead=10).replace("deadtime 1\n", "deadtime 10\n"), KEYS)
@@ -87,7 +91,7 @@ def pair(agent: Path) -> Iterator[Pair]:
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
-def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -> None:
+def test_private_attributes_are_replicated_but_not_written_to_the_cib(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
         nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
@@ -110,7 +114,7 @@ def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -
 
 @pytest.mark.long(seconds=45, watches=WATCHES)
 @pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:8])
-def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path: Path, commit: str) -> None:
+def test_private_attributes_are_in_the_cib_only_while_a_released_member_is_online(tmp_path: Path, commit: str) -> None:
     try:
         commands = released.make(tmp_path, commit)
     except released.NotInHistory as error:
@@ -143,9 +147,9 @@ def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path
         assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "3"
 
 
-@pytest.mark.long(seconds=25, watches=("cib/typed/transient.py", "crmd/dc/register.py"))
+@pytest.mark.long(seconds=25, watches=("cib/typed_views/transient_node_attributes.py", "crmd/dc/node_states.py"))
 @pytest.mark.skipif(not DEBIANS_CRM.exists(), reason="needs Debian's crmsh")
-def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_deleted(tmp_path: Path) -> None:
+def test_transient_standby_set_by_crmsh_ends_on_restart_or_deletion(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
         nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
@@ -158,8 +162,8 @@ def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_delet
             assert not nodes.in_cib("node2", "standby")
 
 
-@pytest.mark.long(seconds=30, watches=(*WATCHES, "crmsh/tools/crm_attribute.py", "crmsh/tools/background_view.py"))
-def test_the_tools_answer_agents_as_those_expect_it(tmp_path: Path) -> None:
+@pytest.mark.long(seconds=30, watches=(*WATCHES, "crmsh/tools/crm_attribute.py", "crmsh/tools/crm_mon_daemon.py"))
+def test_attribute_tools_print_the_output_that_agents_expect(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
         nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
@@ -182,4 +186,4 @@ def test_the_tools_answer_agents_as_those_expect_it(tmp_path: Path) -> None:
         ):  # fmt: skip
             assert nodes.do("node1", line) == answer, line
         nodes.lab["node2"].stop()
-        assert "forced; on the disks of 1 node(s)" in nodes.do("node1", "cibadmin --force -B 2>&1")
+        assert "the forced change is stored on only 1 node(s)" in nodes.do("node1", "cibadmin --force -B 2>&1")

@@ -1,4 +1,4 @@
-"""What the preview of a cluster.conf tells a person to do for its quorum disk's vote, typed as it stands there."""
+"""The import preview's instructions for replacing a CMAN quorum disk work as printed."""
 
 import re
 
@@ -21,8 +21,8 @@ def quoted(preview: str, beginning: str) -> list[str]:
     return re.findall(r"(?<!\w)'(.*?)'(?!\w)", remark)
 
 
-@pytest.mark.long(seconds=90, watches=("manage/importing/cman/quorum_disk.py",))
-def test_an_arbiter_or_an_address_takes_the_place_of_its_vote() -> None:
+@pytest.mark.long(seconds=90, watches=("manage/importers/cman/quorum_disk.py",))
+def test_arbiter_or_ping_address_replaces_the_quorum_disk() -> None:
     with machines(3, packages=["openssh-server"]) as site:
         site.allow_ssh()
         site.install()
@@ -30,11 +30,11 @@ def test_an_arbiter_or_an_address_takes_the_place_of_its_vote() -> None:
         address = site[THIRD].address
         preview = site.do(PREVIEW, stdin=CLUSTER.format(router=address))
 
-        line, reload = quoted(preview, "without an arbiter")
+        line, reload = quoted(preview, "if you have no arbiter")
         site.everywhere(f"echo {line} >>/etc/ha.d/ha.cf; {reload}", NODES)
         site.says("heartbeat status", f"ping {address}: answers")
 
-        steps = quoted(preview.replace("NAME", THIRD).replace("ADDRESS", address), "for the vote")
+        steps = quoted(preview.replace("NAME", THIRD).replace("ADDRESS", address), "replace the quorum disk's vote")
         copy, enable, line, restart = steps
         site.do(copy)
         site.do(f"pacekeeper {enable}", THIRD)  # Debian's heartbeat has the name there

@@ -1,4 +1,4 @@
-"""`crm cluster drill --random` on a node: it takes the cluster's own times, and leaves the cluster as it is."""
+"""The random drill uses the cluster's measured durations and does not modify the cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = [
 SLOW = "configure primitive slow ocf:heartbeat:Delay startdelay=2 stopdelay=0 mondelay=0 op start timeout=30s"
 
 
-def test_a_shadow_copy_is_played_with_the_times_of_the_cluster(make_cluster: ClusterMaker) -> None:
+def test_shadow_cib_is_simulated_with_the_clusters_measured_durations(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.lab["node2"]
     node.run(["crm", "-F", "-w", *SLOW.split()])
@@ -32,7 +32,7 @@ def test_a_shadow_copy_is_played_with_the_times_of_the_cluster(make_cluster: Clu
     plan = "cib new plan\nresource start slow\nconfigure set slow.start.timeout 1s\n"
     node.run(["crm", "-F"], stdin=plan)
     told = node.run(["crm", "-c", "plan", "cluster", "drill", "--seed", "0"], check=False, timeout=90)
-    assert "the start of slow runs out of time always" in told.stdout
+    assert "the start of slow times out every time" in told.stdout
     assert told.returncode == 1
     assert node.run(["cibadmin", "--query"]).stdout == before
     assert not cluster.lab.fencings

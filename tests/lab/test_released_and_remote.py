@@ -1,4 +1,4 @@
-"""A member of a released version in a cluster whose remote node runs a service: it never starts that a second time."""
+"""A member whose release lacks remote node support never starts a remote node's service a second time."""
 
 import pytest
 
@@ -12,11 +12,11 @@ pytestmark = pytest.mark.lab
 NEW, OLD = "node1", "node2"
 
 
-@pytest.mark.long(seconds=40, watches=("crmd/dc/remote/first_use.py", "crmd/recorded/remote_use.py"))
+@pytest.mark.long(seconds=40, watches=("crmd/dc/remote/mixed_version_guard.py", "crmd/recorded/remote_feature_set.py"))
 @pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:7])
-def test_a_node_that_went_back_to_a_release_leaves_the_remote_service_alone(commit, tmp_path):
+def test_downgraded_member_does_not_start_the_remote_service(commit, tmp_path):
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     try:
         commands = released.make(tmp_path, commit)
     except released.NotInHistory as error:
@@ -40,7 +40,7 @@ def goes_back(site, commands):
 
     def is_led_by_the_new_one():
         said = lab[NEW].run(["crm", "cluster", "status"], check=False).stdout
-        return f"coordinator: {NEW}" in said and f"{OLD} is of a version without remote nodes" in said
+        return f"coordinator: {NEW}" in said and f"{OLD} runs a version that does not support remote nodes" in said
 
     lab[OLD].run(["heartbeat", "stop"])
     lab.power_cut(OLD)

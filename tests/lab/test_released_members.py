@@ -1,6 +1,6 @@
-"""One cluster of a node with the released version and a node with today's code, as during a rolling upgrade.
+"""Test a cluster of a released node and a current node, as during a rolling upgrade.
 
-The nodes are called `old` and `new`, so that every message says which side it is about.
+The nodes are named `old` and `new`, so that every message identifies the version.
 """
 
 from collections.abc import Callable, Iterator
@@ -11,10 +11,10 @@ from xml.etree import ElementTree
 import pytest
 
 from cib.document import Document
-from crmsh.tools.membership_words import put_words
+from crmsh.tools.legacy_node_state import convert_timestamps
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
-from lab.namespaces.settled import ALARMS
+from lab.namespaces.recovery_checks import ALARMS
 from tests.lab import released
 from tests.lab.conftest import KEYS, RESOURCES, cib, ha_cf
 
@@ -68,7 +68,7 @@ class Mixed:
     def replica(self, node: str) -> bytes:
         """Its CIB, in the words of today's cibadmin."""
         document = Document.from_bytes(self.run(node, "cibadmin -Q").encode(), node)
-        put_words(document.root)
+        convert_timestamps(document.root)
         return document.to_compact_bytes()
 
     def start(self, node: str) -> None:
@@ -106,7 +106,7 @@ def told(mixed: Mixed) -> Iterator[None]:
 def mixed(released_commands: Path) -> Iterator[Mixed]:
     """Both nodes are on, and nothing is started."""
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(NAMES) as lab:
         lab[OLD].commands = released_commands
         lab.write_cluster_files(ha_cf(list(NAMES), initdead=2), KEYS)
@@ -126,7 +126,7 @@ def fenced(mixed: Mixed, node: str) -> bool:
     [released.RELEASED, pytest.param(released.RELEASES[-1], marks=pytest.mark.long(seconds=45, watches=("crmd/",)))],
     ids=lambda commit: commit[:7],
 )
-def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:
+def test_released_and_current_nodes_form_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:
     if commit != released.RELEASED:
         mixed.lab[OLD].commands = released.make(tmp_path, commit)
     with told(mixed):
@@ -169,9 +169,9 @@ def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed, commit: 
 
 
 @pytest.mark.long(seconds=60, watches=("crmd/member/election.py", "heartbeat/views/"))
-def test_many_nodes_elect_with_a_released_one_as_collector_and_as_voter(released_commands: Path) -> None:
+def test_election_works_with_a_released_collector_and_voter(released_commands: Path) -> None:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     names = ("a-old", "b", "c", "d", "e", "f", "g-old")
     with Lab.create(names) as lab:
         lab["a-old"].commands = lab["g-old"].commands = released_commands

@@ -1,6 +1,6 @@
-"""What the nodes of the released version stored opens whole: configuration, secrets, node attributes.
+"""The configuration, secrets and node attributes that a released version stored are loaded completely.
 
-Fail counts and the tickets' states are status, which no node keeps over a stop of them all.
+Fail counts and ticket states belong to the status section, which is lost when all nodes stop.
 """
 
 import re
@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from ipc.version import VERSION
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.settled import ALARMS
+from lab.namespaces.recovery_checks import ALARMS
 from tests.lab.conftest import KEYS, cib, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -32,7 +33,7 @@ SECRET = "/var/lib/pacekeeper/secrets/{}/passwd"
 def lab() -> Iterator[Lab]:
     """Two nodes that are off."""
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with Lab.create(["node1", "node2"]) as made:
         yield made
 
@@ -53,7 +54,8 @@ def await_rest(lab: Lab, *running: str) -> None:
 
 
 def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
-    """Everything is there on both nodes, and nothing complained."""
+    """Check that both nodes have the stored state and logged no error. The new DC records its own version."""
+    configured = configured.replace("dc-version=0.1.0", f"dc-version={VERSION}")
     for name, node in lab.nodes.items():
         assert said(lab, "crm configure show", name) == configured
         assert node.file(SECRET.format(secret_of)).read_text().strip() == "hidden-value"
@@ -62,7 +64,7 @@ def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
     assert "fail-count" not in said(lab, "cibadmin -Q")
 
 
-def test_stored_state_opens_whole(lab: Lab) -> None:
+def test_stored_state_is_loaded_completely(lab: Lab) -> None:
     archive = STORED.with_suffix(".tar.gz")
     if not archive.exists():
         pytest.skip(f"the stored state of the released version is not beside the project: {archive}")
@@ -77,7 +79,7 @@ def test_stored_state_opens_whole(lab: Lab) -> None:
     check_whole(lab, configured.rstrip("\n") + "\n", "secretive")
 
 
-def test_what_a_released_cluster_was_told_is_there_after_the_upgrade(lab: Lab, released_commands: Path) -> None:
+def test_configuration_and_secrets_survive_the_upgrade(lab: Lab, released_commands: Path) -> None:
     today = lab["node1"].commands
     lab.write_cluster_files(ha_cf(list(lab.nodes), initdead=2), KEYS)
     lab.write_cib(cib(lab, fencing=True, first="node1"))

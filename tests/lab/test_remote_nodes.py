@@ -1,4 +1,4 @@
-"""Machines that only run services: real daemons, real links, and each way to lose one."""
+"""Test remote and guest nodes with real daemons and connections, including each way in which they can fail."""
 
 import shutil
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ import pytest
 
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.remote_nodes import add_machine
 from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import TestCluster, ha_cf
 from tests.run import ROOT
@@ -18,8 +18,8 @@ pytestmark = pytest.mark.lab
 WAIT_S = 60
 START = "op start timeout=5s"
 """So long each member tries a machine that was fenced."""
-SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/link_stream.py")
-CORES = ("crmd/member/connections.py", "crmd/dc/remote/")
+SHELL = ("remoted/", "crmd/daemon/remote_node_")
+CORES = ("crmd/member/remote_connections.py", "crmd/dc/remote/")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
 
@@ -55,9 +55,9 @@ class Site:
     def wait(self, what, condition) -> None:
         observer = self.cluster.observer("node1")
         try:
-            self.lab.wait_for(what, lambda: any(map(condition, observer.sights()[-1:])), WAIT_S)
+            self.lab.wait_for(what, lambda: any(map(condition, observer.samples()[-1:])), WAIT_S)
         except BaseException as error:
-            error.add_note(f"{observer.sights()[-1:]}\n--- log of db7\n{self.machine.log()[-4000:]}")
+            error.add_note(f"{observer.samples()[-1:]}\n--- log of db7\n{self.machine.log()[-4000:]}")
             raise
 
     def placed(self, **where: str | tuple[str | None, ...] | None) -> None:
@@ -86,7 +86,7 @@ class Site:
 @pytest.fixture
 def make_site() -> Iterator:
     if reason := available():
-        pytest.skip(f"the lab can't run here: {reason}")
+        pytest.skip(f"the lab cannot run here: {reason}")
     with ExitStack() as stack:
         made = []
 
@@ -107,13 +107,13 @@ def make_site() -> Iterator:
 
 @pytest.mark.long(seconds=35, watches=(*SHELL, *CORES))
 @pytest.mark.both_engines(seconds=40)
-def test_a_service_outlives_links_members_and_the_executor_until_its_machine_dies(make_site):
+def test_service_survives_link_member_and_executor_failures_until_its_node_is_lost(make_site):
     site = make_site(3)
     lab = site.lab
     assert site.story() == ["db7 start"]
 
     site.machine.node.kill_daemon("lrmd")
-    lab.wait_for("another executor", lambda: "is started again" in site.machine.log(), WAIT_S)
+    lab.wait_for("another executor", lambda: "[process.died" in site.machine.log(), WAIT_S)
     lab.cut("node3", "db7")
     site.placed(web="db7", db7=("node1", "node2"))
     assert (site.story(), site.fenced()) == (["db7 start"], [])
@@ -132,7 +132,7 @@ def test_a_service_outlives_links_members_and_the_executor_until_its_machine_die
     assert [line for line in site.story() if "node2" not in line][:2] == ["db7 start", "db7 power-off"]
 
 
-def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
+def test_remote_node_leaves_cleanly_and_rejoins(make_site):
     site = make_site()
     site.there("attrd_updater --private -n lsn -U 12")
     site.machine.stop(WAIT_S)
@@ -150,7 +150,7 @@ def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
 
 
 @pytest.mark.long(seconds=45, watches=(*SHELL, *CORES))
-def test_where_nothing_fences_a_machine_that_is_cut_off_stops_its_services_first(make_site):
+def test_without_fencing_an_isolated_remote_node_stops_its_services_before_failover(make_site):
     site = make_site(fencing=False)
     site.configure("primitive db ocf:pacemaker:Stateful\nlocation db-there db 100: db7\norder last Optional: web db")
     site.placed(db="db7")
@@ -160,7 +160,7 @@ def test_where_nothing_fences_a_machine_that_is_cut_off_stops_its_services_first
 
 
 @pytest.mark.long(seconds=15, watches=SHELL)
-def test_a_daemon_that_is_killed_comes_back_with_nothing_left_unwatched(make_site):
+def test_killed_remote_daemon_leaves_no_resource_unmonitored(make_site):
     site = make_site()
     site.machine.node.kill_daemon("remoted")
     site.machine.start()
@@ -169,7 +169,7 @@ def test_a_daemon_that_is_killed_comes_back_with_nothing_left_unwatched(make_sit
     assert (site.story()[:2], site.fenced()) == (["db7 start", "db7 stop"], [])
 
 
-def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
+def test_tools_on_a_remote_node_have_only_the_permissions_that_agents_need(make_site):
     site = make_site()
     site.configure(
         "primitive db ocf:pacemaker:Stateful op monitor interval=2s role=Promoted op monitor interval=3s\n"
@@ -215,8 +215,8 @@ def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
     assert (asking.communicate(timeout=WAIT_S)[1], asking.returncode) == ("", 0)
 
 
-@pytest.mark.long(seconds=10, watches=(*SHELL, "ipc/secret_files.py"))
-def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
+@pytest.mark.long(seconds=10, watches=(*SHELL, "ipc/access/secret_files.py"))
+def test_secret_is_on_a_remote_node_only_while_its_resource_runs_there(make_site):
     site = make_site()
     site.here("crm -w resource stop web")
     site.here(f"crm resource secret web set lab {site.lab.directory}")
@@ -234,14 +234,16 @@ def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
 
 
 @pytest.mark.long(seconds=10, watches=(*SHELL, *CORES))
-def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
+def test_remote_node_with_a_wrong_certificate_is_reported_and_not_fenced(make_site):
     site = make_site()
     other = add_machine(site.lab, "db8")
     other.boot()
     other.start()
     site.configure(other.lines().replace(other.fingerprint, "0" * 64))
-    site.lab.wait_for("it is said", lambda: "another certificate than that of db8" in site.here("crm status"), WAIT_S)
-    assert "is the owner" not in other.log()
+    site.lab.wait_for(
+        "the error is shown", lambda: "certificate that does not belong to db8" in site.here("crm status"), WAIT_S
+    )
+    assert "now controls this remote node" not in other.log()
 
     site.here(f"crm node attribute db8 set certificate {other.fingerprint}")
     site.placed(db8=("node1", "node2"))
@@ -249,7 +251,7 @@ def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
 
 
 @pytest.mark.long(seconds=25, watches=(*SHELL, *CORES))
-def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_site):
+def test_guest_is_fenced_by_a_restart_and_fails_over_when_its_host_is_lost(make_site):
     site = make_site()
     lab, guest = site.lab, add_machine(site.lab, "guest1")
     for name in site.members:
@@ -284,7 +286,7 @@ def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_
 
 @pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")
 @pytest.mark.long(seconds=20, watches=SHELL)
-def test_a_unit_runs_on_a_machine_with_systemd_which_leaves_in_good_order_at_its_shutdown(make_site):
+def test_remote_node_runs_a_systemd_unit_and_leaves_cleanly_at_shutdown(make_site):
     site = make_site()
     machine = add_machine(site.lab, "db8", SystemdNode)
     node, unit = machine.node, "pacekeeper-remoted.service"

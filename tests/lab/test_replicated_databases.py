@@ -1,4 +1,4 @@
-"""docs/user/databases.md, typed as it stands: promotion moves, and what was acknowledged is there."""
+"""Follows the manual to set up PostgreSQL and Redis, and checks that failover loses no acknowledged write."""
 
 import sys
 from collections.abc import Iterator
@@ -7,10 +7,10 @@ from contextlib import contextmanager
 import pytest
 
 from lab.namespaces.lab import CLIENT_ADDRESS
-from lab.soak.client import noted
-from lab.soak.site import binaries, lacking
+from lab.soak.client import read_acknowledged
+from lab.soak.cluster import binaries, lacking
 from tests.lab.debian_site import Site, cluster
-from tests.manual import Block, block, inline
+from tests.manual import Block, block
 
 WATCHED = ("docs/user/databases.md", "host/health/database_replication.py", "manage/replication")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -54,8 +54,8 @@ class Rows:
             client.communicate()
 
     def go_on_and_are_all_there(self) -> None:
-        before = len(noted(self._acknowledged))
-        self._site.wait("rows are written", lambda: len(noted(self._acknowledged)) > before)
+        before = len(read_acknowledged(self._acknowledged))
+        self._site.wait("rows are written", lambda: len(read_acknowledged(self._acknowledged)) > before)
         assert self._site.lab.client.run(self._command("missing")).stdout.split() == []
 
 
@@ -65,7 +65,7 @@ def of_this_debian(lines: Block) -> Block:
 
 @pytest.mark.long(seconds=170, watches=WATCHED)
 @pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")
-def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
+def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
     def replicates(leader: str) -> None:
         site.says(f"crm_attribute -l reboot -n db-status -G -q -N {OTHER[leader]}", "HS:sync", on=leader)
         site.settle(leader)
@@ -74,22 +74,30 @@ def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
     def copy_anew(name: str) -> None:
         site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])
         site.settle(OTHER[name])  # the agent writes to the directory until it is stopped
-        site.do(block("databases.md", "copy the data anew").replacing({"node1": name}), name)
+        site.do(block("databases.md", "### Rebuilding a former primary").replacing({"node1": name}), name)
         replicates(OTHER[name])
 
     with cluster(packages=["postgresql-common", "resource-agents"]) as site:
         site.says("pg_lsclusters", "online")
-        site.everywhere(block("databases.md", "the instances follow each other"))
-        site.do(of_this_debian(block("databases.md", "Make the database on node1")), "node1")
+        site.everywhere(block("databases.md", "store the replication password"))
+        site.do(of_this_debian(block("databases.md", "Create and start the database on node1")), "node1")
         site.do(f"echo host all all {CLIENT_ADDRESS}/32 trust >>/var/lib/postgresql/ha/data/pg_hba.conf", "node1")
-        site.do(block("databases.md", "Copy it on each of the other nodes"), "node2")
-        site.do(of_this_debian(block("databases.md", "Stop it on node1")), "node1")
-        assert "WARNING" not in site.configure(of_this_debian(block("databases.md", "Then give it to the cluster")))
+        site.do(block("databases.md", "take a base backup"), "node2")
+        site.do(of_this_debian(block("databases.md", "Stop the database on node1")), "node1")
+        assert "WARNING" not in site.configure(of_this_debian(block("databases.md", "Define the PostgreSQL resources")))
         rows = Rows(site)
         with rows.written():
             first = promoted(site, "dbs")
             replicates(first)
             rows.go_on_and_are_all_there()
+
+            original = first
+            assert "  in sync" in site.ask(f"crm cluster drill {original}")
+            site.do(block("databases.md", "## Planned switchover").replacing({"node1": original}))
+            first = promoted(site, "dbs", but_on=original)
+            rows.go_on_and_are_all_there()
+            site.do(block("databases.md", "bring the node back online").replacing({"node1": original}))
+            copy_anew(original)
 
             site.power_cut(first)
             second = promoted(site, "dbs", but_on=first)
@@ -112,17 +120,17 @@ def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
 def redis_pair() -> Iterator[Site]:
     with cluster(packages=["redis-server", "resource-agents"]) as site:
         site.says("systemctl is-active redis-server", "active\n")
-        site.everywhere(block("databases.md", "the one that is promoted first overwrites the others"))
+        site.everywhere(block("databases.md", "and enable persistence"))
         yield site
 
 
 def give_to_the_cluster(site: Site) -> str:
-    assert "WARNING" not in site.configure(block("databases.md", "Then give Redis to the cluster"))
+    assert "WARNING" not in site.configure(block("databases.md", "Define the Redis resources"))
     return promoted(site, "caches")
 
 
 def is_ready(health: str) -> bool:
-    return "well   cache is replicated from" in health and "can't take over yet" not in health
+    return "well   cache is replicated from" in health and "cannot be promoted yet" not in health
 
 
 def write(site: Site, client: str, value: str) -> None:
@@ -136,10 +144,10 @@ def write(site: Site, client: str, value: str) -> None:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_redis_with_a_password_keeps_its_data_by_a_power_cut_a_reboot_and_a_night_without_power() -> None:
+def test_redis_with_a_password_keeps_its_data_after_power_loss_reboot_and_full_shutdown() -> None:
     client = "REDISCLI_AUTH=a-long-secret redis-cli -h 172.16.20.101"
     with redis_pair() as site:
-        site.everywhere(block("databases.md", "Give it a password"))
+        site.everywhere(block("databases.md", "Set the same password"))
         first = give_to_the_cluster(site)
         write(site, client, "before-the-cut")
 
@@ -164,14 +172,14 @@ def test_redis_with_a_password_keeps_its_data_by_a_power_cut_a_reboot_and_a_nigh
 
 
 @pytest.mark.long(seconds=130, watches=WATCHED)
-def test_redis_without_a_password_says_that_it_does_not_replicate_until_it_does() -> None:
+def test_health_reports_broken_redis_replication_until_protected_mode_is_disabled() -> None:
     client = "redis-cli -h 172.16.20.101"
     with redis_pair() as site:
         give_to_the_cluster(site)
         for name in site.names:
             site.says("crm cluster health; echo ends with $?", "wrong  cache is not replicated", "ends with 1", on=name)
 
-        site.everywhere(block("databases.md", "do without one"))
+        site.everywhere(block("databases.md", "disable protected mode"))
         site.do("crm -w resource stop caches; crm resource cleanup caches; crm resource start caches")
         first = promoted(site, "caches")
         write(site, client, "before-the-cut")
@@ -185,5 +193,5 @@ def test_redis_without_a_password_says_that_it_does_not_replicate_until_it_does(
         site.power_off(second)
         site.do("crm -w resource start caches")
         assert "Promoted" not in site.ask("crm_resource --locate -r caches").split()
-        site.do(inline("databases.md", "crm_attribute -n cache_REPL_INFO").replace("node2", first))
+        site.do(block("databases.md", "choose another primary").replacing({"node2": first}))
         site.says(f"{client} GET orders", "before-the-stop")

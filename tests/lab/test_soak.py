@@ -1,13 +1,13 @@
-"""A short soak, and that it would have told of a lost row and of a disk that is mounted twice."""
+"""Run short soak tests, and check that they would detect lost data and a resource that runs twice."""
 
 from contextlib import closing
 
 import pytest
 
 from lab.namespaces import containers, corosync
+from lab.soak.cluster import ADDRESS, PLACE, Site, lacking
 from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
-from lab.soak.site import ADDRESS, PLACE, Site, lacking
-from lab.soak.soak import Soak
+from lab.soak.runner import Soak
 from tests.seeds import FULL, first_seed
 
 pytestmark = pytest.mark.lab

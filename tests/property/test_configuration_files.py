@@ -1,4 +1,4 @@
-"""The classic files may contain anything: reading them ends, and gives either a configuration or an error."""
+"""Parsing arbitrary ha.cf, authkeys and haresources files terminates with a result or an error."""
 
 from pathlib import Path
 
@@ -8,14 +8,14 @@ from hypothesis import strategies as st
 from cib.configuration import resources
 from cib.operations import apply_requests
 from cib.schema import validate
-from cib.typed.initial import empty_document
-from crmd.classic.haresources import parse_haresources
-from crmd.classic.primitives import ScriptPlace
-from crmd.classic.to_cib import LegacySettings, plan_import, requests
+from cib.typed_views.empty_cib import empty_document
+from crmd.classic_import.haresources import parse_haresources
+from crmd.classic_import.primitives import ScriptPlace
+from crmd.classic_import.to_cib import LegacySettings, plan_import, requests
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED
-from ipc.problems import has_errors, render
+from ipc.text.config_file_errors import has_errors, render
 
 PATH = Path("/etc/ha.d/file")
 WORDS = st.one_of(
@@ -78,7 +78,7 @@ GROUPS = st.lists(
 
 
 @given(GROUPS, st.sampled_from(["", "resource.d", "init.d"]))
-def test_what_passes_the_check_becomes_a_valid_configuration(groups: list[str], place: str) -> None:
+def test_accepted_files_produce_a_valid_configuration(groups: list[str], place: str) -> None:
     data = "\n".join(groups).encode(errors="replace")
     result = parse_haresources(data, PATH, ("node1",))
     if has_errors(result.problems) or not result.lines:

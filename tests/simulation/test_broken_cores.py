@@ -1,15 +1,15 @@
-"""The simulator can fail: each core with a defect is caught by one of a few seeds."""
+"""The simulator detects each deliberately broken core within a few seeds."""
 
 import pytest
 
-from lab.simulator import biased, broken, forgetful, overhasty, unprepared
-from lab.simulator.replacing import NothingToReplace, replaced
 from lab.simulator.runner import run_seed
-from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
+from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_MISBEHAVIOUR, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
+from tests.simulation.broken_cores import agents_and_devices, arbiter, general, migration, watchdog
+from tests.simulation.patching import NothingToReplace, replaced
 
 pytestmark = pytest.mark.simulation
 
-CORES = broken.CORES | unprepared.CORES | overhasty.CORES | biased.CORES | forgetful.CORES
+CORES = general.CORES | agents_and_devices.CORES | watchdog.CORES | arbiter.CORES | migration.CORES
 
 CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "no_quorum_check": (3, 4, 5),
@@ -25,17 +25,17 @@ CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "the_dcs_own_cib_always_wins": (20, 22),
     "actions_do_not_wait_for_their_inputs": (0, 1, 2),
     "leftovers_not_awaited": (17, 33),
-    "what_is_in_flight_is_decided_about": (0, 1, 6),
-    "what_was_cut_off_is_let_in_again": (FIRST_WITH_HABITS + 412, FIRST_WITH_HABITS + 1075),
-    "levels_know_nodes_by_exact_case": (FIRST_WITH_HABITS + 81, FIRST_WITH_HABITS + 132),
-    "stops_speak_to_what_is_configured_now": (FIRST_WITH_HABITS + 3, FIRST_WITH_HABITS + 7),
-    "an_odd_exit_code_is_no_result": (FIRST_WITH_HABITS + 71, FIRST_WITH_HABITS + 81),
-    "stops_look_at_their_own_mount_alone": (FIRST_WITH_HABITS + 5, FIRST_WITH_HABITS + 62),
-    "others_take_over_before_the_watchdog_strikes": (FIRST_WITH_WATCHDOGS + 1, FIRST_WITH_WATCHDOGS + 2),
-    "a_watchdog_is_fed_by_who_is_alone": (FIRST_WITH_WATCHDOGS + 4,),
-    "an_arbiter_agrees_with_everybody": (FIRST_OF_TWO + 2,),
-    "a_silent_arbiter_is_taken_for_none": (FIRST_OF_TWO + 5,),
-    "a_guest_is_only_where_it_was_seen": (FIRST_WITH_ROUTINES + 1000, FIRST_WITH_ROUTINES + 1001),
+    "pending_operations_ignored_by_scheduler": (0, 1, 6),
+    "reboot_unfences_the_node": (FIRST_WITH_MISBEHAVIOUR + 412, FIRST_WITH_MISBEHAVIOUR + 1075),
+    "fencing_levels_are_case_sensitive": (FIRST_WITH_MISBEHAVIOUR + 81, FIRST_WITH_MISBEHAVIOUR + 132),
+    "stop_uses_current_parameters": (FIRST_WITH_MISBEHAVIOUR + 3, FIRST_WITH_MISBEHAVIOUR + 7),
+    "reserved_exit_code_loses_the_result": (FIRST_WITH_MISBEHAVIOUR + 71, FIRST_WITH_MISBEHAVIOUR + 81),
+    "stop_ignores_a_busy_resource": (FIRST_WITH_MISBEHAVIOUR + 5, FIRST_WITH_MISBEHAVIOUR + 62),
+    "failover_before_the_watchdog_fires": (FIRST_WITH_WATCHDOGS + 1, FIRST_WITH_WATCHDOGS + 2),
+    "isolated_node_feeds_its_watchdog": (FIRST_WITH_WATCHDOGS + 4,),
+    "arbiter_grants_every_vote": (FIRST_OF_TWO + 2,),
+    "unreachable_arbiter_is_ignored": (FIRST_OF_TWO + 5,),
+    "migration_target_is_ignored": (FIRST_WITH_ROUTINES + 1000, FIRST_WITH_ROUTINES + 1001),
 }
 """Seeds that were found to catch a defect. One is enough; the others stand by for when the generator changes."""
 
@@ -47,32 +47,35 @@ def test_every_broken_core_has_its_seeds() -> None:
     assert set(CAUGHT_BY) == set(CORES)
 
 
-def test_a_defect_that_strikes_nowhere_is_no_defect() -> None:
+def test_a_replacement_must_match_an_existing_function() -> None:
     """The code moves on; a broken core that replaces what is gone, or is called in another way, has to say so."""
-    with pytest.raises(NothingToReplace, match="no function gone"), replaced((broken, "gone", lambda: None)):
+    with (
+        pytest.raises(NothingToReplace, match="does not define the function gone"),
+        replaced((general, "gone", lambda: None)),
+    ):
         pass
-    with pytest.raises(NothingToReplace, match="another way"), replaced((broken, "replaced", lambda: None)):
+    with pytest.raises(NothingToReplace, match="different signature"), replaced((general, "replaced", lambda: None)):
         pass
 
 
 @pytest.mark.parametrize("name", CORES)
-def test_a_broken_core_is_caught_by_a_broken_promise(name: str) -> None:
-    rooms = (
-        (unprepared, FIRST_WITH_HABITS),
-        (overhasty, FIRST_WITH_WATCHDOGS),
-        (biased, FIRST_OF_TWO),
-        (forgetful, FIRST_WITH_ROUTINES),
+def test_a_broken_core_violates_an_invariant(name: str) -> None:
+    modules = (
+        (agents_and_devices, FIRST_WITH_MISBEHAVIOUR),
+        (watchdog, FIRST_WITH_WATCHDOGS),
+        (arbiter, FIRST_OF_TWO),
+        (migration, FIRST_WITH_ROUTINES),
     )
-    first = next((seed for room, seed in rooms if name in room.CORES), 0)
+    first = next((seed for module, seed in modules if name in module.CORES), 0)
     for seed in (*CAUGHT_BY[name], *(first + one for one in FURTHER)):
         with CORES[name]():
             result = run_seed(seed)
         if result.promise:
             return
-    pytest.fail(f"{name} kept all promises in the seeds {CAUGHT_BY[name]} and {FURTHER}")
+    pytest.fail(f"{name} violated no invariant in the seeds {CAUGHT_BY[name]} and {FURTHER}")
 
 
 @pytest.mark.parametrize("seed", sorted({seeds[0] for seeds in CAUGHT_BY.values()}))
-def test_the_real_core_keeps_its_promises_in_the_same_seed(seed: int) -> None:
+def test_the_real_core_passes_the_same_seed(seed: int) -> None:
     result = run_seed(seed)
     assert not result.broken, result.broken

@@ -1,4 +1,4 @@
-"""A campaign goes on where it was ended, and counts only faults that hit something."""
+"""A campaign resumes after an interruption, and counts only faults that took effect."""
 
 import subprocess
 import sys
@@ -8,10 +8,10 @@ import pytest
 
 from lab.simulator import campaign
 from lab.simulator.combined import features
-from lab.simulator.hits import Hits
+from lab.simulator.fault_counter import FaultCounter
+from lab.simulator.fault_storm import StormCluster
 from lab.simulator.runner import SeedResult
-from lab.simulator.scenario import COMBINED, OF_HISTORIES, Fault, make
-from lab.simulator.storm import StormCluster
+from lab.simulator.scenario import COMBINED, LINEARIZABILITY_SEEDS, Fault, make
 from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation
@@ -24,7 +24,10 @@ def test_a_campaign_resumes_counts_by_version_and_retries_failures_on_new_code(t
         def run_many(seeds, jobs, seconds):
             ran.extend(map(COMBINED.index, seeds))
             reached = Counter({"faults": 15, "hits": 10})
-            return [SeedResult(s, "promise 1" * (s == COMBINED[3] and code == "old"), "", 0, reached) for s in seeds]
+            return [
+                SeedResult(s, "invariant single-active" * (s == COMBINED[3] and code == "old"), "", 0, reached)
+                for s in seeds
+            ]
 
         monkeypatch.setattr(campaign, "run_many", run_many)
         monkeypatch.setattr(campaign, "code_digest", lambda root: code)
@@ -69,20 +72,20 @@ def test_the_first_seeds_draw_every_pair_of_features():
     assert {pair for seed in COMBINED[:150] for pair in features.pairs(features.draw(seed))} == set(features.ALL_PAIRS)
 
 
-def test_a_fault_that_nothing_suffers_is_no_hit():
-    world = World(OF_HISTORIES[1])
+def test_a_fault_without_effect_is_not_counted():
+    world = World(LINEARIZABILITY_SEEDS[1])
     cluster = StormCluster(world, make(world.seed))
-    hits = Hits(cluster)
+    hits = FaultCounter(cluster)
 
     def count(kind):
         hits.inject(Fault(world.now, kind, 1))
-        hits.look()
+        hits.poll()
         return world.reached["hits"]
 
     assert [count(kind) for kind in ("power_cut", "kill_crmd", "resource_crash", "stop_fails", "isolate")] == [0] * 5
     for machine in cluster.machines.values():
         machine.power_on()
     world.run(1_000)
-    hits.look()
+    hits.poll()
     assert world.reached["hits"] == world.reached["hit isolate"] == 1
     assert [count("kill_lrmd"), count("kill_lrmd")] == [2, 2]

@@ -5,12 +5,12 @@ import pytest
 from heartbeat.config.corosync_conf import parse
 from heartbeat.corosync.events import GroupDelivered, RingChanged
 from heartbeat.corosync.messages import Process, RingId, Silent
-from lab.simulator.clients import MARK
-from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.third_party import ARBITER
-from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster
-from manage.drill.votes import of_corosync
+from lab.simulator.checks.invariant import InvariantBroken
+from lab.simulator.scenario import MARK
+from lab.simulator.tiebreakers import ARBITER
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.forecast_inputs import Evidence
+from manage.drill.quorum import corosync_votes
 from tests.simulation.scripted_ring import ScriptedRing
 from tests.unit.heartbeat.corosync.test_quorum_settings import DEVICE, conf
 
@@ -45,7 +45,7 @@ def test_the_half_that_the_device_chooses_takes_over():
     assert ring.powered == ["n1", "n2"]
 
 
-def test_a_minority_does_not_count_on_the_reset_of_a_majority():
+def test_a_minority_does_not_assume_that_the_majority_was_reset():
     ring = ScriptedRing(3, watchdogs=True, device_votes=2)
     ring.isolate(["n2", "n3"], ["n1", ARBITER])
     ring.run(50_000)
@@ -64,9 +64,9 @@ def test_the_half_that_wins_the_tie_stays_on(rule, winners):
 def test_the_drill_predicts_which_half_takes_over():
     ring = ScriptedRing(4, watchdogs=True)
     for options, down in (("auto_tie_breaker=1", ["web"]), (f"{DEVICE} device.votes=1", [])):
-        votes = of_corosync(parse(conf(4, options)), list(ring.totem.ids.items()))
+        votes = corosync_votes(parse(conf(4, options)), list(ring.totem.ids.items()))
         drill = Forecaster(ring.dc().controller.core.document, Evidence(votes=votes), 0)
-        assert (drill.of_nodes("n3", "n4").down, drill.of_nodes("n4").down) == (down, [])
+        assert (drill.predict_node_loss("n3", "n4").down, drill.predict_node_loss("n4").down) == (down, [])
 
 
 def reunited_after_a_change_on_n1():
@@ -103,8 +103,8 @@ def test_a_half_writes_only_if_it_has_the_changes_of_the_other_half(together_ms,
 def test_only_rings_that_deliver_extend_the_time_in_which_a_dropped_node_must_leave_its_view():
     ring = ScriptedRing(2, two_node=True)
     watch, bound_ms = ring.group_watch.nodes["n1"], ring.group_watch.dropped_ms
-    given = watch.given
-    watch.given = lambda event: isinstance(event, GroupDelivered) or given(event)
+    given = watch.record_event
+    watch.record_event = lambda event: isinstance(event, GroupDelivered) or given(event)
     watch.is_dropped(watch.view.number, "n2", ring.world.now)
 
     def form_rings(*delivered):
@@ -114,5 +114,5 @@ def test_only_rings_that_deliver_extend_the_time_in_which_a_dropped_node_must_le
             ring.run(bound_ms // 2)
 
     form_rings(GroupDelivered(Process(1, 1), Silent(())))
-    with pytest.raises(InvariantBroken, match="V6"):
+    with pytest.raises(InvariantBroken, match="bounded-exclusion"):
         form_rings()

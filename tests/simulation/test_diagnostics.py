@@ -4,15 +4,15 @@ from functools import partial
 
 import pytest
 
-from console.answers.findings import health
-from console.answers.resource_details import resource_details
-from console.document_source import FileOrigin
-from console.picture import Watcher
+from console.cib_source import FileOrigin
+from console.cluster_snapshot import SnapshotCache
+from console.view_models.health_findings import health
+from console.view_models.resource_details import resource_details
 from crmd.messages import CleanupResource
-from lab.simulator import agents
+from lab.simulator.nodes import agents
 from lab.simulator.scenario import connection, primitive
 from lrmd.events import AgentExited
-from manage.status.served import read_served
+from manage.status.service_status import read_status_with_services
 from tests.simulation.diagnosed_cluster import KINDS, Kind, cluster, saved
 from tests.unit.crmsh.shell import run
 
@@ -25,12 +25,12 @@ REPLICATED = ["clone", "cloned group", "bundle without primitive", "container of
 @pytest.fixture(autouse=True)
 def _agents_print_errors(monkeypatch, tmp_path):
     monkeypatch.setattr(agents, "AgentExited", partial(AgentExited, exit_reason=REASON, error_lines=(OUTPUT,)))
-    monkeypatch.setattr("manage.history.source.log_of", lambda _: tmp_path / "ha-log")
+    monkeypatch.setattr("manage.history.log_locations.log_of", lambda _: tmp_path / "ha-log")
     (tmp_path / "ha-log").touch()
 
 
 def status(stage):
-    return read_served(stage.controller("a").document.to_bytes())
+    return read_status_with_services(stage.controller("a").document.to_bytes())
 
 
 def service(stage):
@@ -38,7 +38,7 @@ def service(stage):
 
 
 def console(cib):
-    return Watcher(FileOrigin(cib, cib.name)).picture()
+    return SnapshotCache(FileOrigin(cib, cib.name)).snapshot()
 
 
 def crash(stage, kind):
@@ -114,7 +114,7 @@ def test_lost_host_is_the_only_cause(name, tmp_path):
     assert service(stage).awaited == (() if name in REPLICATED else (lost,))
     assert f"node {lost} is lost" in run(cib, "cluster health").out
     explanation = run(cib, "explain svc").out.splitlines()[0]
-    assert f"{lost} may still run" in explanation or f"fencing of {lost}" in explanation
+    assert f"{lost} may still be running" in explanation or f"fencing of {lost}" in explanation
 
 
 def test_group_that_waits_for_fencing_blames_no_member(tmp_path):
@@ -123,7 +123,7 @@ def test_group_that_waits_for_fencing_blames_no_member(tmp_path):
     stage.crash_and_view("b")
     stage.run(3000)
 
-    assert "crm explain" not in [each.action for each in console(saved(stage, tmp_path)).ways_out("fs")]
+    assert "crm explain" not in [each.action for each in console(saved(stage, tmp_path)).remedies("fs")]
 
 
 @pytest.mark.parametrize("name", REPLICATED)
@@ -149,7 +149,7 @@ def test_invalid_parameter_names_the_node_and_the_reason(tmp_path):
     stage.results = {("b", "svc", "start"): (6, 50)}
     crash(stage, KINDS["primitive"])
 
-    assert f"agent on b: {REASON}" in run(saved(stage, tmp_path), "cluster health").out
+    assert f"configuration error on b: {REASON}" in run(saved(stage, tmp_path), "cluster health").out
 
 
 def test_earlier_failure_is_not_the_cause_of_an_outage():

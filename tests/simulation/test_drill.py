@@ -1,4 +1,4 @@
-"""What `crm cluster drill` foretells is what real controllers then do."""
+"""The predictions of `crm cluster drill` match the behaviour of real controllers."""
 
 import random
 from dataclasses import replace
@@ -6,16 +6,16 @@ from dataclasses import replace
 import pytest
 
 from cib.document import Document
-from crmd.incidents.starts import Starts, Timed
+from crmd.incidents.operation_timings import Starts, Timed
 from crmd.messages import FencingChecked
 from heartbeat.config.corosync_conf import parse
 from heartbeat.messages import NO_QUORUM, LinkStatus, Status
 from lab.simulator.scenario import GUEST
-from lab.simulator.stage import Stage
-from manage.drill import text
-from manage.drill.evidence import Evidence
-from manage.drill.forecast import Forecaster
-from manage.drill.votes import Votes, of_corosync
+from lab.simulator.scripted_cluster import Stage
+from manage.drill import forecast_output
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.forecast_inputs import Evidence
+from manage.drill.quorum import Votes, corosync_votes
 from stonith.messages import DeviceAnswer
 from tests.simulation.test_remote_nodes import REMOTES, running
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
@@ -55,11 +55,11 @@ def document_of(cluster):
     "seed",
     [1, *(pytest.param(seed, marks=pytest.mark.long(seconds=2, watches=("manage/drill",))) for seed in range(2, 21))],
 )
-def test_each_single_loss_ends_as_foretold(seed):
+def test_each_single_failure_ends_as_predicted(seed):
     nodes, configured = configuration(seed)
     for lost in nodes:
         cluster = running_cluster(*nodes, cib=configured)
-        loss = Forecaster(document_of(cluster), Evidence(), NOW).of_nodes(lost)
+        loss = Forecaster(document_of(cluster), Evidence(), NOW).predict_node_loss(lost)
         primitives = {"a": "a", "b": "b", "c": "c", "g": "e"}
         before = {service: tuple(cluster.where(name)) for service, name in primitives.items()}
         foretold = before | {fate.service: fate.after for fate in loss.fates}
@@ -82,21 +82,21 @@ def pair():
     return document_of(running_cluster("n1", "n2", cib=configured))
 
 
-def test_the_worst_comes_first_with_what_mends_it(pair):
+def test_the_worst_scenario_is_listed_first_with_advice(pair):
     worst, untried, device = Forecaster(pair.copy(), Evidence(), NOW).forecast().losses
     assert (worst.title, worst.level, worst.down) == ("n2", "wrong", ["b"])
     assert [each.command for each in worst.remedies] == ["crm configure delete never"]
-    assert text.cells(untried, NOW)[:5] == ("n1", "risk", "a to n2", "about 0 s", "NEVER")
+    assert forecast_output.cells(untried, NOW)[:5] == ("n1", "risk", "a to n2", "about 0 s", "NEVER")
     assert (device.title, device.level) == ("device fence", "risk")
 
 
-def test_earlier_starts_tell_how_long_it_takes(pair):
+def test_downtime_is_estimated_from_earlier_starts(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
-    loss = Forecaster(pair.copy(), seen, NOW).of_nodes("n1")
-    assert text.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
+    loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
+    assert forecast_output.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
 
 
-def test_without_a_device_for_it_the_services_of_a_node_stay_down(pair):
+def test_services_stay_down_if_their_node_has_no_fence_device(pair):
     document = pair.copy()
     device = document.root.find(".//primitive[@id='fence']")
     for each in device.findall("instance_attributes"):
@@ -104,13 +104,13 @@ def test_without_a_device_for_it_the_services_of_a_node_stay_down(pair):
     values = device.makeelement("instance_attributes", id="only")
     values.append(device.makeelement("nvpair", id="only-n2", name="pcmk_host_list", value="n2"))
     device.append(values)
-    loss = Forecaster(Document.from_bytes(document.to_bytes()), Evidence(), NOW).of_nodes("n1")
+    loss = Forecaster(Document.from_bytes(document.to_bytes()), Evidence(), NOW).predict_node_loss("n1")
     assert (loss.down, loss.device) == (["a"], "none")
     assert loss.mends == ("Configure a fencing device for n1: run 'crm cluster fence-setup'",)
 
 
 @pytest.mark.parametrize(("second", "level"), [(("n2",), "well"), ((), "risk")])
-def test_a_link_may_be_lost_where_another_one_is_heard(pair, second, level):
+def test_a_link_failure_is_harmless_if_another_link_works(pair, second, level):
     links = LinkStatus("bcast eth0", ("n2",)), LinkStatus("bcast eth1", second)
     seen = Evidence(messaging=Status("n1", 1, 1, "", None, NO_QUORUM, links, ()), arbiter="third")
     levels = {each.title: each.level for each in Forecaster(pair.copy(), seen, NOW).forecast().losses}
@@ -120,7 +120,9 @@ def test_a_link_may_be_lost_where_another_one_is_heard(pair, second, level):
 def forecast_of(document, **evidence):
     """By their titles. Whatever is not well has to say why, and what mends it."""
     losses = Forecaster(document.copy(), Evidence(**evidence), NOW).forecast().losses
-    assert [each.title for each in losses if each.level != "well" and not (each.mends and text.reasons(each))] == []
+    assert [
+        each.title for each in losses if each.level != "well" and not (each.mends and forecast_output.reasons(each))
+    ] == []
     return {each.title: each for each in losses}
 
 
@@ -153,7 +155,7 @@ def hearing(*links, **more):
 @pytest.mark.long(seconds=5, watches=("manage/drill",))
 @pytest.mark.parametrize("fencing", [True, False])
 @pytest.mark.parametrize("remotes", [REMOTES, (GUEST,)])
-def test_machines_that_only_run_services_end_as_foretold(remotes, fencing):
+def test_failures_with_remote_nodes_end_as_predicted(remotes, fencing):
     pairs = [("a", "r1"), ("r1", "r2")] if "r1" in remotes else []
     for lost in [*((name,) for name in ("a", "b", "c", *remotes) if name != GUEST), *pairs]:
         stage = running(remotes, fencing=fencing)
@@ -172,27 +174,30 @@ def test_machines_that_only_run_services_end_as_foretold(remotes, fencing):
 
 @pytest.mark.parametrize(
     ("strategy", "level", "reason"),
-    [("default", "risk", "n2 has too little memory: 6 would be needed, of 4"), ("balanced", "wrong", "no room")],
+    [
+        ("default", "risk", "n2 would have too little memory: 6 required, 4 available"),
+        ("balanced", "wrong", "capacity"),
+    ],
 )
-def test_too_little_room_is_told_whether_or_not_it_is_heeded(strategy, level, reason):
+def test_insufficient_capacity_is_reported_with_any_placement_strategy(strategy, level, reason):
     resources = (dummy(name, meta=values("utilization", name, memory=3)) for name in "ab")
     stage = staged(
         *resources, nodes=TRIO[:2], rules=prefers("a", "n1") + prefers("b", "n2"),
         options=option("placement-strategy", strategy), of_node=lambda name: values("utilization", name, memory=4),
     )  # fmt: skip
     loss = forecast_of(document_of(stage))["n1"]
-    assert (loss.level, reason in text.reasons(loss)[0], "n2" in loss.mends[0]) == (level, True, True)
+    assert (loss.level, reason in forecast_output.reasons(loss)[0], "n2" in loss.mends[0]) == (level, True, True)
 
 
 @pytest.mark.parametrize(
     ("score", "data", "then", "replica"),
     [
-        ("100", "STREAMING|SYNC", "db to n2", "in step"),
-        ("100", "STREAMING|ASYNC", "db to n2", "NOT in step"),
+        ("100", "STREAMING|SYNC", "db to n2", "in sync"),
+        ("100", "STREAMING|ASYNC", "db to n2", "NOT in sync"),
         ("-INFINITY", "DISCONNECT", "db down", ""),
     ],
 )
-def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, replica):
+def test_a_replica_is_assessed_from_its_agents_attributes(score, data, then, replica):
     noted = {"n1": {"master-pg": "1000"}, "n2": {"master-pg": score}}
     stage = staged(
         f'<clone id="db">{values("meta_attributes", "db", promotable="true")}{dummy("pg")}</clone>', nodes=TRIO[:2],
@@ -201,24 +206,24 @@ def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, repl
     document = document_of(stage)
     document.root.find(".//nvpair[@id='n2-pg-data-status']").set("value", data)
     losses = forecast_of(Document.from_bytes(document.to_bytes()))
-    cells = text.cells(losses["n1"], NOW)
-    assert (cells[2], cells[5], text.then(losses["n2"])) == (then, replica, "nothing moves")
-    assert ("catch up" in losses["n1"].mends[0]) == (replica != "in step")
-    assert replica or text.reasons(losses["n1"]) == [
+    cells = forecast_output.cells(losses["n1"], NOW)
+    assert (cells[2], cells[5], forecast_output.describe_outcome(losses["n2"])) == (then, replica, "nothing moves")
+    assert ("catch up" in losses["n1"].mends[0]) == (replica != "in sync")
+    assert replica or forecast_output.reasons(losses["n1"]) == [
         "db: no remaining instance has a positive promotion score (n2: DISCONNECT)"
     ]
 
 
-def test_a_clone_goes_on_and_its_new_instance_is_told():
+def test_a_clone_stays_available_and_its_new_instance_is_reported():
     stage = staged(f'<clone id="c">{values("meta_attributes", "c", **{"clone-max": 2})}{dummy("a")}</clone>')
     lost, other = stage.where("a")
     loss = forecast_of(document_of(stage))[lost]
     assert (loss.level, loss.fates) == ("well", ())
     assert [(each.service, set(each.after)) for each in loss.going_on] == [("c", set(TRIO) - {lost})]
-    assert other in text.then(loss)
+    assert other in forecast_output.describe_outcome(loss)
 
 
-def test_what_waits_for_a_service_without_a_place_says_so():
+def test_a_dependent_of_an_unplaceable_service_names_that_service():
     rules = prefers("a", "n2", "-INFINITY") + '<rsc_order id="after" first="a" then="b"/>'
     loss = forecast_of(document_of(staged(dummy("a"), dummy("b"), nodes=TRIO[:2], rules=rules)))["n1"]
     assert loss.down == ["a", "b"]
@@ -226,14 +231,14 @@ def test_what_waits_for_a_service_without_a_place_says_so():
 
 
 @pytest.mark.parametrize(("limit", "away_ms"), [("", 1000), ("node-action-limit", 3000), ("batch-limit", 3000)])
-def test_operations_wait_for_room_below_the_limits(limit, away_ms):
+def test_downtime_estimates_respect_concurrency_limits(limit, away_ms):
     rules = "".join(prefers(name, "n1") for name in "abc")
     stage = staged(*map(dummy, "abc"), nodes=TRIO[:2], rules=rules, options=limit and option(limit, "1"))
     starts = (Starts(1, [Timed(name, "n2", "start", NOW, 1000) for name in "abc"]),)
     assert forecast_of(document_of(stage), starts=starts)["n1"].fates[0].away_ms == pytest.approx(away_ms, abs=50)
 
 
-def test_a_device_that_failed_is_not_well(pair):
+def test_a_device_that_failed_its_test_is_a_risk(pair):
     answers = DeviceAnswer("fence", "", False, "no route", 5), DeviceAnswer("fence", "n1", False, "no route", 5)
     losses = forecast_of(pair, checks=(FencingChecked(1, "n2", answers, NOW),))
     for loss in (losses["n1"], losses["device fence"]):
@@ -244,36 +249,40 @@ def test_a_device_that_failed_is_not_well(pair):
 @pytest.mark.parametrize(
     ("policy", "stonith", "second", "level", "then", "reason"),
     [
-        ("stop", True, (), "wrong", "a down", "no part of the cluster has quorum"),
-        ("freeze", True, (), "risk", "not certain", "no part of the cluster has quorum"),
-        ("ignore", True, (), "wrong", "not certain", "have each other fenced"),
-        ("ignore", False, (), "wrong", "not certain", "on both sides"),
-        ("stop", True, ("n2",), "risk", "a to n", "n3 is heard on no other link"),
-        ("freeze", False, ("n2",), "wrong", "a to n", "on both sides"),
+        ("stop", True, (), "wrong", "a down", "no partition would have quorum"),
+        ("freeze", True, (), "risk", "unpredictable", "no partition would have quorum"),
+        ("ignore", True, (), "wrong", "unpredictable", "would fence each other"),
+        ("ignore", False, (), "wrong", "unpredictable", "in both partitions"),
+        ("stop", True, ("n2",), "risk", "a to n", "n3 cannot be reached on any other link"),
+        ("freeze", False, ("n2",), "wrong", "a to n", "in both partitions"),
     ],
 )
-def test_a_split_of_three(policy, stonith, second, level, then, reason):
+def test_network_partition_of_three_nodes(policy, stonith, second, level, then, reason):
     stage = staged(dummy("a"), rules=prefers("a", "n3"), options=option("no-quorum-policy", policy), stonith=stonith)
     links = hearing(("ucast eth0", ("n2",)), ("ucast6 eth0", ("n3",)), ("bcast eth1", second))
     loss = forecast_of(document_of(stage), messaging=links)["link eth0"]
-    assert (loss.level, text.then(loss)[: len(then)], reason in " ".join(loss.remarks)) == (level, then, True)
-    assert "is not heard on eth1" in loss.mends[0]
+    assert (loss.level, forecast_output.describe_outcome(loss)[: len(then)], reason in " ".join(loss.remarks)) == (
+        level,
+        then,
+        True,
+    )
+    assert "cannot be reached on eth1" in loss.mends[0]
 
 
 @LONG
-def test_without_quorum_it_runs_on_what_waits_for_a_stop_beyond_the_split():
+def test_without_quorum_a_service_keeps_running_if_its_stop_depends_on_another_partition():
     rules = prefers("a", "n2") + prefers("b", "n3") + '<rsc_order id="after" first="a" then="b"/>'
     document = document_of(staged(dummy("a"), dummy("b"), rules=rules))
     assert forecast_of(document, messaging=hearing(("bcast eth0", ("n2", "n3"))))["link eth0"].down == ["b"]
 
 
 @pytest.mark.parametrize(("arbiter", "level"), [("", "wrong"), ("third", "risk")])
-def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
+def test_a_partition_of_two_nodes_without_fencing_needs_an_arbiter(arbiter, level):
     document = document_of(staged(dummy("a"), nodes=TRIO[:2], stonith=False))
     losses = forecast_of(document, messaging=hearing(("bcast eth0", ("n2",)), ("ping gw", ())), arbiter=arbiter)
     assert losses["link eth0"].level == level
     assert [each.level for each in losses.values() if each.kind == "arbiter"] == ["risk"] * bool(arbiter)
-    assert ("reaches no address of ping" in " ".join(losses["n2"].remarks)) == (not arbiter)
+    assert ("cannot reach any ping node" in " ".join(losses["n2"].remarks)) == (not arbiter)
 
 
 @pytest.mark.parametrize(
@@ -286,35 +295,37 @@ def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
         ("device {\nmodel: net\n}", ["n1", "n2"]),
     ],
 )
-def test_on_corosync_votes_are_counted_as_its_file_says(quorum, survived):
+def test_votes_follow_corosync_conf(quorum, survived):
     nodes = "".join(f"node {{\nnodeid: {number}\n}}\n" for number in (1, 2))
-    votes = of_corosync(parse(f"quorum {{\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"), (("n1", 1), ("n2", 2)))
+    votes = corosync_votes(parse(f"quorum {{\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"), (("n1", 1), ("n2", 2)))
     document, links = document_of(staged(dummy("a"), nodes=TRIO[:2])), hearing(("ring0 10.0.0.1", ("n2",)))
     losses = forecast_of(document, votes=votes, messaging=links, arbiter="qnetd" * bool(votes.device))
     assert [name for name in TRIO[:2] if not losses[name].down] == survived
     assert losses["link ring0"].level == ("risk" if survived else "wrong")
-    assert not votes.device or losses["arbiter qnetd"].remarks == ("until it is back, the loss of a node ends quorum",)
+    assert not votes.device or losses["arbiter qnetd"].remarks == (
+        "while the quorum device is down, a node failure causes loss of quorum",
+    )
 
 
-def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
+def test_an_unresponsive_arbiter_is_assumed_to_be_down(pair):
     known = {"messaging": hearing(("ring0 10.0.0.1", ("n2",))), "arbiter": "third", "is_arbiter_silent": True}
     own, on_corosync = forecast_of(pair, **known), forecast_of(pair, votes=Votes(two_node=False, device=1), **known)
     assert (own["arbiter third"].level, own["n1"].down) == ("risk", [])
-    assert own["link ring0"].remarks == ("the nodes lose each other, and one has the other fenced",)
+    assert own["link ring0"].remarks == ("the cluster would be partitioned, and one node would fence the other",)
     assert (on_corosync["n1"].down, on_corosync["n1"].mends) == (
         ["a", "b"],
         ("Check that the arbiter third is running and reachable",),
     )
 
 
-def test_whom_a_quorum_device_chooses_of_three_is_not_foretold():
+def test_the_quorum_devices_choice_among_three_nodes_is_unpredictable():
     document, links = document_of(staged(dummy("a"))), hearing(("ring0 10.0.0.1", ("n2", "n3")))
     loss = forecast_of(document, messaging=links, arbiter="third", votes=Votes(two_node=False, device=2))["link ring0"]
-    assert (text.then(loss), loss.fenced) == ("not certain", ())
+    assert (forecast_output.describe_outcome(loss), loss.fenced) == ("unpredictable", ())
 
 
 @pytest.mark.parametrize(("answers", "level"), [(True, "well"), (False, "risk")])
-def test_a_device_that_failed_stands_in_for_no_other(pair, answers, level):
+def test_a_failed_device_is_not_a_fallback_for_another_device(pair, answers, level):
     document = pair.copy()
     device = document.root.find(".//primitive[@id='fence']")
     device.addnext(device.makeelement("primitive", {**device.attrib, "id": "spare"}))

@@ -4,9 +4,9 @@ from datetime import UTC, datetime
 
 import pytest
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
-from crmd import drill_mark
+from crmd import running_drill_record
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, Fence, UpdateAttribute
 from lab.simulator.bundles import meta
@@ -15,9 +15,9 @@ from lab.simulator.incidents.cluster import run_seed
 from lab.simulator.incidents.observer import IncidentLog
 from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
-from pengine.causes import timeline, tracing
+from pengine.causes import root_cause_tracing, scheduler_input_history
 from tests.simulation.remote_stage import location
 
 pytestmark = pytest.mark.simulation
@@ -79,7 +79,7 @@ def test_a_shutdown_is_not_blamed_on_the_last_change(node):
     assert site.history() == [(f"{node} was shut down", True, ["site"])]
 
 
-def test_a_view_that_overtakes_the_goodbye_is_no_node_loss():
+def test_a_view_that_overtakes_the_leave_announcement_is_not_a_node_loss():
     site = Site()
     site.goodbye_ms = 1000
     site.stop_node("b")
@@ -100,7 +100,7 @@ def test_a_move_names_its_author_and_includes_dependent_services():
 
 def test_changes_that_are_observed_together_are_not_blamed_on_the_last_author(monkeypatch):
     site = Site()
-    monkeypatch.setattr(timeline, "RESOURCES_PER_SECOND", 0)
+    monkeypatch.setattr(scheduler_input_history, "RESOURCES_PER_SECOND", 0)
     site.decoy()
     site.add("constraints", location("db", "b", 1))
     site.add("constraints", location("db", "a", 500))
@@ -128,22 +128,24 @@ def test_simultaneous_failures_are_separate_incidents():
     site.process_dies("b", "web")
     site.process_dies("c", "db")
     assert sorted(site.history()) == [
-        ("monitor of db failed on c (it does not run)", False, ["db"]),
-        ("monitor of web failed on b (it does not run)", False, ["site"]),
+        ("monitor of db failed on c (not running)", False, ["db"]),
+        ("monitor of web failed on b (not running)", False, ["site"]),
     ]
 
 
 def test_a_dependent_joins_the_incident_and_is_traced_only_after_the_failover(monkeypatch):
-    site, decide, states = Site(ORDER), tracing._decide, []  # noqa: SLF001
-    monkeypatch.setattr(tracing, "_decide", lambda *given: states.append(site.state("a").idle) or decide(*given))
+    site, decide, states = Site(ORDER), root_cause_tracing._decide, []  # noqa: SLF001
+    monkeypatch.setattr(
+        root_cause_tracing, "_decide", lambda *given: states.append(site.state("a").idle) or decide(*given)
+    )
     site.results["b", "web", "start"] = (-1, 2000)
     site.crash_and_view("c")
-    assert site.history() == [("c lost (no answer on any link)", False, ["db", "site"])]
+    assert site.history() == [("c lost (no heartbeat on any link)", False, ["db", "site"])]
     assert set(states) == {True}
 
 
 @pytest.mark.parametrize("resource", ["web", ""])
-def test_a_refresh_is_no_outage(resource):
+def test_a_refresh_is_not_an_outage(resource):
     site = Site()
     site.results["b", "web", "monitor"] = (-1, 2000)
     site.clients.refresh(resource)
@@ -165,10 +167,10 @@ def test_services_in_a_guest_share_the_incident_of_its_virtual_machine():
     site.results["b", "vm", "monitor"] = (7, 10)
     site.run_until(lambda: not site.where("vm"))
     site.results.clear()
-    assert site.history()[earlier:] == [("monitor of vm failed on b (it does not run)", False, ["site", "vm"])]
+    assert site.history()[earlier:] == [("monitor of vm failed on b (not running)", False, ["site", "vm"])]
 
 
-def test_a_new_group_member_is_no_outage():
+def test_a_new_group_member_is_not_an_outage():
     site = Site()
     site.results["b", "cache", "start"] = (-1, 2000)
     site.add("resources", f'<group id="site">{primitive("cache")}</group>')
@@ -181,11 +183,13 @@ def test_a_failed_stop_and_its_fencing_are_one_incident(report_ms):
     site.fence_report_ms = report_ms
     site.results["c", "db", "stop"] = (1, 10)
     site.process_dies("c", "db")
-    assert site.history() == [("monitor of db failed on c (it does not run)", False, ["db", "site"])]
+    assert site.history() == [("monitor of db failed on c (not running)", False, ["db", "site"])]
     assert site.recorded.incidents()[0].steps[-1].event.code == "fenced"
 
 
-@pytest.mark.parametrize(("report_ms", "cause"), [(0, "c fenced for alice"), (3000, "fencing of c requested by alice")])
+@pytest.mark.parametrize(
+    ("report_ms", "cause"), [(0, "c fenced at the request of alice"), (3000, "fencing of c requested by alice")]
+)
 def test_a_manual_fencing_is_one_incident(report_ms, cause):
     site = Site(ORDER)
     site.fence_report_ms = report_ms
@@ -210,13 +214,13 @@ def test_a_returning_node_does_not_report_its_own_absence_as_an_outage():
     site.boot("b")
     site.run(10)
     site.install(*MEMBERS)
-    assert site.history() == [("b lost (no answer on any link)", False, ["site"]), ("b joined", True, ["site"])]
+    assert site.history() == [("b lost (no heartbeat on any link)", False, ["site"]), ("b joined", True, ["site"])]
     assert "software_stopped" not in [each.code for each in site.recorded.ended["b"]]
 
 
 def test_a_drill_is_the_cause_of_its_own_moves_only():
-    site, mark = Site(), drill_mark.DrillMark("k", "move", "b", "root", "a", BOOT_OFFSET_MS // 1000)
-    for step in (drill_mark.write, drill_mark.hold, drill_mark.erase):
+    site, mark = Site(), running_drill_record.DrillMark("k", "move", "b", "root", "a", BOOT_OFFSET_MS // 1000)
+    for step in (running_drill_record.write, running_drill_record.hold, running_drill_record.erase):
         site.change(*step(site.controller("a").document, mark))
         site.run(1000)
     site.clients.set_standby("b", on=True)

@@ -1,15 +1,15 @@
-"""A resource is deleted while its stop fails, and its failures are cleaned up: its node can leave in good order."""
+"""A node can shut down cleanly after a resource was deleted during a failed stop and then cleaned up."""
 
 from dataclasses import replace
 
 import pytest
 
-from lab.simulator.agents import AgentFault
 from lab.simulator.cluster import SimulatedCluster
-from lab.simulator.replacing import replaced
-from lab.simulator.scenario import FIRST_WITH_HABITS, MOVABLE, make
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.scenario import FIRST_WITH_MISBEHAVIOUR, MOVABLE, make
 from lab.simulator.world import World
 from lrmd.executor import Executor
+from tests.simulation.patching import replaced
 
 pytestmark = pytest.mark.simulation
 STEP_MS = 6_000
@@ -19,7 +19,7 @@ LEAVES_MS = 40_000
 def has_left(seed: int) -> bool:
     """Whether the node ends, and the others take that for a good end."""
     world = World(seed, verbose=True)
-    scenario = replace(make(FIRST_WITH_HABITS + seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0)
+    scenario = replace(make(FIRST_WITH_MISBEHAVIOUR + seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0)
     cluster = SimulatedCluster(world, scenario)
     cluster.start()
     world.run(25_000)
@@ -37,10 +37,10 @@ def has_left(seed: int) -> bool:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_node_leaves_after_the_cleanup_of_what_was_deleted_there(seed: int) -> None:
+def test_a_node_shuts_down_after_the_cleanup_of_a_deleted_resource(seed: int) -> None:
     assert has_left(seed)
 
 
-def test_an_executor_that_does_not_forget_would_be_noticed() -> None:
+def test_the_check_fails_if_the_executor_keeps_the_deleted_resource() -> None:
     with replaced((Executor, "_forget", lambda _executor, _message: None)):
         assert not has_left(0)

@@ -1,4 +1,4 @@
-"""`crm cluster drill --random` finds mistakes of a configuration, and nothing in a sound one."""
+"""`crm cluster drill --random` finds configuration mistakes and reports nothing for a correct configuration."""
 
 import itertools
 import json
@@ -14,22 +14,22 @@ import pytest
 
 from cib.configuration import ConfiguredResource
 from cib.tree.xml import to_line
-from crmd.incidents.starts import Timed
-from crmsh.levels.framework import ShellSession
+from crmd.incidents.operation_timings import Timed
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from ipc.directories import CONFIG_VARIABLE
+from ipc.files.node_directories import CONFIG_VARIABLE
 from lab.drill.__main__ import answers
-from lab.drill.needs import needs_of
-from manage.backend import FileBackend
+from lab.drill.dependencies import infer_dependencies
+from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
-from manage.drill import random_drill, random_text
+from manage.drill import random_drill, random_drill_output
 from manage.drill.random_drill import Tally
 from manage.drill.random_messages import Event, Finding, Played, Request, Unplayable
-from manage.ground.failure import Failure
-from manage.wizards.definition import load, names, slots
-from manage.wizards.filling import fill
-from manage.wizards.placing import place
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import fill
+from manage.wizards.definition import all_parameters, load, names
 from tests import manual
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
@@ -62,7 +62,7 @@ def cib(text):
 def drilled(document, seeds=ALL_KINDS, first=0, until=lambda finding: False, **known):
     tally = Tally(first)
     for answer in itertools.islice(answers(Request(document, NOW, first, 1000, **known)), seeds + 1):
-        tally.take(answer)
+        tally.add(answer)
         if any(until(each.finding) for each in tally.found):
             break
     return tally
@@ -92,9 +92,9 @@ def file(tmp_path):
 
 
 MISTAKES = {
-    "timeout": ("### A timeout without room", DEVICE, "But the last stop took 42 s:", slow("stop", 42_000)),
-    "both fenced": ("### Two nodes that shoot each other", WEB, "takes the place of the cluster's own:", {}),
-    "restart": ("### A node that comes back, and stops the others", DEVICE, "it needs all of them:", {}),
+    "timeout": ("### A stop timeout is too short", DEVICE, "on a busy node:", slow("stop", 42_000)),
+    "both fenced": ("### Two nodes fence each other", WEB, "neither node an advantage:", {}),
+    "restart": ("### A rejoining node causes a restart", DEVICE, "instances on all nodes:", {}),
 }
 MENDED = {
     "timeout": ("timeout=60s", "timeout=130s"),
@@ -110,20 +110,20 @@ def mistake(kind):
 
 @long(5)
 @pytest.mark.parametrize("kind", MISTAKES)
-def test_the_manual_shows_what_is_found_and_verify_does_not_see(kind, file):
+def test_the_manuals_examples_pass_verify_and_give_the_documented_findings(kind, file):
     text, known = mistake(kind)
     said = run(file(text), "configure verify")
     assert [line for line in said.err.splitlines() if "there is no agent" not in line] == []
     tally = drilled(cib(text), first=5, until=lambda finding: True, **known)
     assert kinds(tally) == [kind]
     shown = manual.block(PAGE, MISTAKES[kind][2]).text.splitlines()
-    assert shown[0].replace("n2", "n1") == next(random_text.report(tally)).replace("n2", "n1")
-    assert shown[1].strip() == f"to mend it: {tally.found[0].finding.mends[0]}"
+    assert shown[0].replace("n2", "n1") == next(random_drill_output.report(tally)).replace("n2", "n1")
+    assert shown[1].strip() == f"advice: {tally.found[0].finding.mends[0]}"
     assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=5, **known)) == []
 
 
 @long(4)
-def test_the_seed_of_a_finding_shows_it_again_in_the_shell(file):
+def test_the_seed_of_a_finding_reproduces_it_in_the_shell(file):
     path = file(mistake("restart")[0])
     first = run(path, "cluster drill --random 0.15 --seed 5 --json")
     (found,) = json.loads(first.out)["found"]
@@ -136,17 +136,17 @@ def test_the_seed_of_a_finding_shows_it_again_in_the_shell(file):
 
 
 @long(2)
-def test_the_shell_reads_ha_cf_and_is_content_with_a_sound_cluster(file, tmp_path):
+def test_the_shell_reads_ha_cf_and_passes_a_correct_cluster(file, tmp_path):
     (config := tmp_path / "etc/ha.d").mkdir(parents=True)
     (config / "ha.cf").write_bytes(ARBITER)
     ran = run(file(NODES + DEVICE + WEB), "cluster drill --random 0.01")
     assert not ran.failed
-    assert ran.out.startswith("Nothing found in ")
+    assert ran.out.startswith("No problems found in ")
     assert "ha.cf: deadtime 5 s, initdead 10 s, stop-grace 5 s, arbiter" in ran.out
 
 
 @long(5)
-def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file):
+def test_a_terminal_shows_progress_and_ctrl_c_prints_a_summary(file):
     ours, theirs = pty.openpty()
     command = [Path(sys.executable).with_name("crm"), "cluster", "drill", "--random", "100", "--seed", "1"]
     environment = os.environ | {"CIB_file": str(file(NODES + DEVICE + WEB))}
@@ -160,7 +160,7 @@ def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file)
             drill.send_signal(signal.SIGINT)
             out, _ = drill.communicate()
     assert (drill.returncode, Path("/proc", simulator).exists()) == (1, False)
-    assert re.match(r"Nothing found in .* faults?, seeds? 1", out)
+    assert re.match(r"No problems found in .* faults?, seeds? 1", out)
 
 
 @pytest.mark.parametrize(
@@ -168,7 +168,7 @@ def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file)
     ["--random", "--random 0", "--random nan", "--random 1e3", "--random 10001", "--seed -1", "--seed 1 n1",
      "--random 1 --random 2", "--random 1 --pairs"],
 )  # fmt: skip
-def test_wrong_words_are_refused(file, words):
+def test_invalid_arguments_are_rejected(file, words):
     ran = run(file(""), f"cluster drill {words}")
     assert (ran.failed, ran.out) == (True, "")
     assert "expected" in ran.err
@@ -179,7 +179,7 @@ def test_wrong_words_are_refused(file, words):
     [(WEB, {}, "has no nodes"), (NODES + DEVICE, {}, "has no resources"),
      (NODES + WEB, {"ha_cf": HA_CF + b"keepalive 9\n"}, "ha.cf has errors")],
 )  # fmt: skip
-def test_what_cannot_be_played_is_said(text, known, why):
+def test_a_cluster_that_cannot_be_simulated_is_reported(text, known, why):
     (answer,) = answers(Request(cib(text), NOW, 0, **known))
     assert isinstance(answer, Unplayable)
     assert why in answer.text
@@ -189,29 +189,29 @@ def test_what_cannot_be_played_is_said(text, known, why):
     ("line", "words"),
     [("--ra", ["--random"]), ("--random ", []), ("--random 8 ", ["--json", "--seed"])],
 )
-def test_its_words_are_completed(file, line, words):
+def test_options_are_tab_completed(file, line, words):
     session = ShellSession(FileBackend(str(file(NODES))), path=[LEVEL])
     assert sorted(each.text for each in complete_line(session, f"cluster drill {line}")) == words
 
 
-def test_a_simulator_that_fails_is_no_clean_result(monkeypatch):
+def test_a_simulator_crash_is_reported_as_a_failure(monkeypatch):
     monkeypatch.setattr(random_drill, "PROGRAM", "lab.nothing")
     with pytest.raises(Failure, match=r"the simulator failed: .*lab\.nothing"):
-        list(random_drill.play(Request(b"x" * 1_000_000, NOW, 0)))
+        list(random_drill.run_simulator(Request(b"x" * 1_000_000, NOW, 0)))
 
 
-def test_like_findings_are_told_once_by_the_simplest_seed():
+def test_similar_findings_are_reported_once_with_the_simplest_seed():
     def played(seed, subject, faults):
         chain = (Event(0, "a fault", is_fault=True),) * faults
         return Played(seed, 60_000, ("cut",), (Finding("twice", "no fencing", subject, subject, (), chain),), {})
 
     tally = Tally(1)
     for each in (played(1, "db", 2), played(2, "web", 1), played(3, "db", 1)):
-        tally.take(each)
-    assert list(random_text.report(tally))[:3] == [
+        tally.add(each)
+    assert list(random_drill_output.report(tally))[:3] == [
         "1. web",
-        "    the same happened to db",
-        "    in 3 of 3 seeds; to see it again: crm cluster drill --seed 2",
+        "    also affected: db",
+        "    found in 3 of 3 random runs; to reproduce, run: crm cluster drill --seed 2",
     ]
 
 
@@ -228,9 +228,9 @@ def test_like_findings_are_told_once_by_the_simplest_seed():
         (("Filesystem", {"device": "/dev/a/x"}), ("LVM-activate", {"vgname": "a", "lvname": "y"}), False),
     ],
 )
-def test_parameters_tell_what_a_resource_needs(user, base, is_needed):
+def test_dependencies_are_inferred_from_parameters(user, base, is_needed):
     both = [ConfiguredResource(name, "ocf", "heartbeat", *each, {}, "") for name, each in (("u", user), ("b", base))]
-    assert [(each.user, each.base) for each in needs_of(both)] == [("u", "b")] * is_needed
+    assert [(each.user, each.base) for each in infer_dependencies(both)] == [("u", "b")] * is_needed
 
 
 FILES = (
@@ -251,17 +251,17 @@ def on_corosync(quorum):
 @pytest.mark.parametrize(
     ("text", "known", "kind", "words"),
     [
-        (WEB + NO_FENCING, {}, "twice", "without fencing"),
+        (WEB + NO_FENCING, {}, "twice", "fencing is disabled"),
         (WEB + NO_FENCING, {"ha_cf": ARBITER, **slow("stop", 9000, "web")}, "twice", "stop-grace"),
         (DEVICE + WEB + "rsc_defaults requires=quorum", {}, "twice", "requires=quorum"),
-        (DEVICE + WEB.replace("\n", " op stop on-fail=ignore"), {}, "twice", "its stop has failed"),
+        (DEVICE + WEB.replace("\n", " op stop on-fail=ignore"), {}, "twice", "its stop failed"),
         (DEVICE + WEB + "location pin web -inf: n2", {}, "down", "pin forbids n2"),
-        (DEVICE.replace("\n", " pcmk_host_list=n2\n") + WEB + "location at web 9: n1", {}, "down", "fencing of n1"),
+        (DEVICE.replace("\n", " pcmk_host_list=n2\n") + WEB + "location at web 9: n1", {}, "down", "n1 cannot be"),
         (DEVICE + WEB, on_corosync(""), "down", "quorum"),
         (DEVICE + "primitive web ocf:pacekeeper:Dummy", {}, "unnoticed", "no monitor"),
         (DEVICE + FILES + "colocation with inf: db fs", {}, "order", "before fs is started"),
         (DEVICE + FILES + "group g db fs", {}, "order", "before fs is started"),
-        (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced again and again"),
+        (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced repeatedly"),
         (DEVICE + WEB, {"fencings_ms": {"n1": 100_000, "n2": 100_000}}, "timeout", "the fencing of"),
     ],
 )  # fmt: skip
@@ -286,31 +286,36 @@ def test_mistakes_are_found_with_their_cause(text, known, kind, words):
         (DEVICE + WEB + "primitive far ocf:pacemaker:remote op monitor interval=30s", {}),
     ],
 )
-def test_nothing_is_found_in_sound_clusters(text, known):
+def test_correct_clusters_have_no_findings(text, known):
     tally = drilled(cib(NODES + text), **known)
     assert (tally.found, tally.absent) == ([], {})
     assert tally.faults.total() > 3 * ALL_KINDS
 
 
 @long(2)
-def test_what_is_not_played_is_named():
+def test_features_that_are_not_simulated_are_listed():
     text = (
         "primitive idle ocf:pacekeeper:Dummy\nrsc_ticket there site: idle\n"
         "location fit web rule -inf: state ne good and defined state\nproperty maintenance-mode=true"
     )
-    said = "\n".join(random_text.report(drilled(cib(NODES + DEVICE + WEB + text), 1, first=2)))
-    for words in ("maintenance", "the tickets site", "node attributes state", "idle, down before any fault: ticket"):
-        assert words in said.partition("not played: ")[2]
+    said = "\n".join(random_drill_output.report(drilled(cib(NODES + DEVICE + WEB + text), 1, first=2)))
+    for words in (
+        "maintenance",
+        "the tickets site",
+        "node attributes state",
+        "idle (down before the first fault): ticket",
+    ):
+        assert words in said.partition("not simulated: ")[2]
 
 
 @long(6)
 @pytest.mark.parametrize("name", names())
-def test_nothing_is_found_in_what_a_wizard_makes(name):
+def test_wizard_configurations_have_no_findings(name):
     wizard = load(name)
     services = [each.example for each in wizard.parameters if each.kind == "service"]
     has_device = name == "sbd" or name.endswith("-fencing")
     copy = working_copy(NODES + DEVICE * (not has_device) + "".join(WEB.replace("web", e) for e in ("any", *services)))
-    place(copy, fill(wizard, {slot.name: slot.parameter.example for slot in slots(wizard)}))
+    apply_wizard(copy, fill(wizard, {slot.name: slot.parameter.example for slot in all_parameters(wizard)}))
     tally = drilled(to_line(copy.cib).encode(), 10, first=4)
     assert (tally.found, tally.absent) == ([], {})
 
@@ -323,7 +328,7 @@ def test_nothing_is_found_in_what_a_wizard_makes(name):
         ("bundles.md", "primitive cache "), ("cluster-filesystems.md", "primitive dlm "),
     ],
 )  # fmt: skip
-def test_nothing_is_found_in_what_the_manual_configures(page, words):
+def test_the_manuals_configurations_have_no_findings(page, words):
     text = next(each.text for each in manual.blocks(page) if words in each.text)
     tally = drilled(cib(f"node node1\nnode node2\n{DEVICE}{text}"))
     assert (tally.found, tally.absent) == ([], {})

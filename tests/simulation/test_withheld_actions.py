@@ -1,4 +1,4 @@
-"""Withholding an action always leads to another decision."""
+"""Withholding an action always leads to another scheduler run."""
 
 from itertools import pairwise
 
@@ -6,8 +6,8 @@ import pytest
 
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.dc.remote.nodes import RemoteNodes
-from crmd.dc.withheld import FIRST_DELAY_MS
-from crmd.recorded.left_running import without
+from crmd.dc.withheld_action_retry import FIRST_DELAY_MS
+from crmd.recorded.resources_left_running import without
 from tests.simulation.remote_stage import cluster
 
 pytestmark = pytest.mark.simulation
@@ -22,7 +22,7 @@ def withhold_everything(monkeypatch):
     monkeypatch.setattr(RemoteNodes, "admit", admit)
 
 
-def test_decisions_repeat_with_backoff_until_nothing_is_withheld(monkeypatch):
+def test_scheduler_runs_repeat_with_backoff_until_nothing_is_withheld(monkeypatch):
     stage = cluster()
     withhold_everything(monkeypatch)
     stage.graphs.clear()

@@ -1,4 +1,4 @@
-"""What an installation puts in place: commands that start whatever lies around, with a C compiler and without one."""
+"""Installed commands and wheels, built with and without a C compiler."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 
 from crmd.serving.listener import program_at
-from host.commands import CARRIED_OUT, COMMANDS
+from host.commands import COMMANDS, WARM_TOOLS
+from ipc.version import RELEASE, VERSION
 
 ROOT = Path(__file__).parents[2]
 INSTALLED = Path(sysconfig.get_path("scripts"))
@@ -29,7 +30,7 @@ installed = pytest.mark.skipif(
 
 @installed
 @pytest.mark.parametrize("command", ["crm", "crm_node", "crm_verify"])
-def test_a_command_is_led_astray_by_nothing_that_lies_around(tmp_path: Path, command: str) -> None:
+def test_commands_ignore_pythonpath_and_the_working_directory(tmp_path: Path, command: str) -> None:
     for name in ("crmsh", "host", "ipc", "re"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('this is another package')")
     (tmp_path / "link").symlink_to(INSTALLED / command)
@@ -43,7 +44,7 @@ def test_a_command_is_led_astray_by_nothing_that_lies_around(tmp_path: Path, com
 
 
 @installed
-def test_a_command_is_known_by_its_name() -> None:
+def test_controller_identifies_a_command_by_its_name() -> None:
     """To the controller, which notes who changed the CIB."""
     with subprocess.Popen([INSTALLED / "crm"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as shell:
         end = time.monotonic() + WAIT_S
@@ -77,12 +78,12 @@ def commands(made: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.skipif(shutil.which("cc") is None, reason="there is no C compiler (Debian: gcc, libc6-dev)")
-def test_a_wheel_with_programs_is_for_machines_like_this_one(sources: Path, tmp_path: Path) -> None:
+def test_wheel_with_compiled_launchers_is_platform_specific(sources: Path, tmp_path: Path) -> None:
     made = wheel(sources, tmp_path, os.environ["PATH"])
     assert made.name.endswith(f"-py3-none-linux_{os.uname().machine}.whl")
     found = commands(made)
     assert found.keys() == {"pacekeeper", *COMMANDS}
-    assert {name for name, content in found.items() if content.startswith(b"\x7fELF")} == CARRIED_OUT.keys()
+    assert {name for name, content in found.items() if content.startswith(b"\x7fELF")} == WARM_TOOLS.keys()
     assert str(sources).encode() not in b"".join(found.values()), "it is installed elsewhere"
 
 
@@ -93,3 +94,27 @@ def test_without_a_compiler_a_wheel_is_for_any_machine(sources: Path, tmp_path: 
     assert found.keys() == {"pacekeeper", *COMMANDS}
     assert found.pop("pacekeeper").startswith(b"#!python\n"), "which installers replace"
     assert {content.partition(b"\n")[0] for content in found.values()} == {b"#!/bin/sh"}
+
+
+def test_the_version_identifies_the_commit_or_the_modified_sources(sources, tmp_path):
+    checkout = shutil.copytree(sources, tmp_path / "checkout")
+    shutil.copy(ROOT / ".gitignore", checkout)
+
+    def git(*arguments):
+        identity = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
+        return subprocess.check_output(["git", *identity, *arguments], cwd=checkout, text=True)
+
+    def built_version(name):
+        with zipfile.ZipFile(wheel(checkout, tmp_path / name, os.environ["PATH"])) as file:
+            exec(file.read("ipc/version.py"), names := {})
+        return names["VERSION"]
+
+    without_git = built_version("archive")
+    git("init", "-q")
+    git("add", ".")
+    git("commit", "-qm", "Import")
+    committed = built_version("committed")
+    (checkout / "ipc/patched.py").write_text("")
+
+    assert committed == f"{RELEASE}-{git('rev-parse', 'HEAD')[:8]}"
+    assert len({VERSION, without_git, committed, built_version("modified")}) == 4

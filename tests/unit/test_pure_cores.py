@@ -1,6 +1,7 @@
-"""Which modules may touch the outside world; all others are cores: events in, effects out.
+"""Cores perform no I/O.
 
-A new module is a core unless it, or its room, is named here. `pathlib` alone may be used for names of files.
+Every module is a core unless it or its subpackage is listed here as an I/O shell. A core may use `pathlib` only for
+file names.
 """
 
 import ast
@@ -19,33 +20,36 @@ FILE_ACCESS = {"open", "read_text", "read_bytes", "write_text", "write_bytes", "
 SHELLS = {
     "cib": {"disk", "store"},
     "crmd": {
-        "__main__", "alerts.running", "alerts.dispatcher", "alerts.worker", "async_client", "classic.files",
-        "classic.first_import", "classic.haresources", "client", "corosync_conf", "daemon", "pacemaker_files",
-        "helper_process", "incidents.files", "incidents.tracker", "log",
-        "remote_access.authority_fetch", "remote_access.client", "remote_access.machines",
-        "remote_access.files", "remote_access.gate", "remote_access.port", "remote_access.session", "serving.api",
-        "serving.disks", "serving.fair_turns", "serving.open_files", "serving.query_process",
-        "serving.query_worker", "serving.listener", "serving.machine_channels", "serving.subscription",
+        "__main__", "alerts.agent_runner", "alerts.dispatcher", "alerts.worker", "async_client",
+        "classic_import.first_import", "classic_import.haresources", "classic_import.input_files", "client",
+        "corosync_conf", "daemon", "helper_process", "incidents.storage", "incidents.tracker", "log",
+        "pacemaker_cib_mirror", "remote_access.certificate_fetch", "remote_access.client",
+        "remote_access.credential_files", "remote_access.gate", "remote_access.proxy_supervisor",
+        "remote_access.remote_node_certificates", "remote_access.session", "serving.api", "serving.fair_semaphore",
+        "serving.file_descriptor_limit", "serving.listener", "serving.query_worker", "serving.remote_node_channels",
+        "serving.sbd_drbd_status", "serving.subscription", "serving.xpath_query_process",
     },
     "heartbeat": {
-        "__main__", "arbiter_command", "by_systemd", "checks", "client", "command", "config.authkeys", "config.ha_cf",
-        "config.engine", "corosync.library", "corosync.handles", "corosync.last_words", "corosync.running",
-        "corosync.ring_files", "corosync.service", "cluster_queries", "network.other_engine",
-        "crypto.key_box", "daemon", "last_words", "lock_file", "network.interfaces", "network.link_buffers",
-        "network.link_changes", "network.link_probes", "network.link_sender", "network.link_watch", "network.links",
-        "network.ping_rounds", "network.pings", "network.streams", "realtime", "supervision.children",
+        "__main__", "arbiter_command", "client", "cluster_queries", "command", "config.authkeys",
+        "config.cluster_stack", "config.ha_cf", "corosync.config_files", "corosync.connection_threads",
+        "corosync.last_words", "corosync.library_bindings", "corosync.runtime_config", "corosync.service_control",
+        "crypto.key_wrapping", "daemon", "last_words", "lock_file", "network.interfaces", "network.link_manager",
+        "network.link_reconfiguration", "network.link_sender", "network.links", "network.mtu_probes",
+        "network.periodic_pings", "network.pings", "network.socket_buffer_sizes", "network.stack_mismatch_detection",
+        "network.tcp_streams", "preflight_checks", "realtime_scheduling", "supervision.child_processes", "systemd_unit",
         "tiebreak.arbiter_daemon", "tiebreak.arbiter_link",
     },
     "lrmd": {
-        "__main__", "agent_environment", "agent_processes", "agent_worker", "agents", "classes", "client", "clients",
-        "agent_path", "daemon", "program_start", "kept_secrets", "logged_reason", "run_directory", "supervisor_link",
-        "systemd.bus", "systemd.drop_in", "systemd.init_script", "systemd.journal", "systemd.operation",
-        "traits_cache", "warm_process", "containers", "service_log",
+        "__main__", "agent_environment", "agent_finder", "agent_log_errors", "agent_path", "agent_processes",
+        "agent_spawn", "agent_worker", "classes", "client", "client_connections", "containers", "daemon",
+        "failed_service_logs", "metadata_cache", "python_agent_process", "saved_secrets", "saved_state_files",
+        "supervisor_link", "systemd.dbus_client", "systemd.drop_in", "systemd.init_script", "systemd.journal",
+        "systemd.operation",
     },
-    "pengine": {"__main__", "local_zone"},
+    "pengine": {"__main__", "local_timezone"},
     "remoted": {
-        "__main__", "brought_secrets", "daemon", "executor_process", "hang_watch", "listener", "tool_relay", "trust",
-        "after_exit", "lease_file",
+        "__main__", "cli_request_relay", "crash_cleanup", "daemon", "executor_hang_detector", "executor_process",
+        "lease_file", "secret_store", "tls_listener", "trusted_ca_certificates",
     },
     "stonith": set[str](),
 }  # fmt: skip
@@ -85,18 +89,18 @@ def reaches_outside(tree: ast.Module) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("path", cores(), ids=lambda path: ".".join(path.relative_to(ROOT).with_suffix("").parts))
-def test_a_core_does_not_reach_outside(path: Path) -> None:
+def test_core_performs_no_io(path: Path) -> None:
     assert list(reaches_outside(ast.parse(path.read_text(encoding="utf-8")))) == []
 
 
-def test_the_list_of_shells_names_nothing_that_is_gone() -> None:
+def test_listed_shells_exist() -> None:
     places = {f"{package}.{shell}": ROOT.joinpath(package, *shell.split("."))
               for package, shells in SHELLS.items() for shell in shells}  # fmt: skip
     gone = [shell for shell, place in places.items() if not (place.is_dir() or place.with_suffix(".py").exists())]
     assert gone == []
 
 
-def test_a_core_that_asks_for_the_time_is_found() -> None:
+def test_clock_access_is_detected() -> None:
     assert list(reaches_outside(ast.parse("def f():\n    import time\n    return time.time()\n"))) == [
         "2: imports time"
     ]

@@ -1,4 +1,4 @@
-"""The modules that a release's contracts name have all that they offered then."""
+"""The Python names that released versions documented are still available."""
 
 import ast
 import re
@@ -18,7 +18,7 @@ OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")
 FOR_AGENTS = ("ocf.agent", "ocf.page_check", "ocf.processes", "ocf.promotion", "ocf.state_file")
 """What docs/user/agents.md offers to those who write one."""
-ALSO = (*FOR_AGENTS, "lab.namespaces.lab.Lab")
+ALSO = (*FOR_AGENTS, "lab.namespaces.lab.Lab", "crmd.client.AsyncClient")
 
 
 def released(commit, path):
@@ -41,7 +41,7 @@ def offered(commit, page):
 
 
 @pytest.mark.parametrize("commit", CONTRACTS)
-def test_all_that_a_release_named_is_there(commit):
+def test_released_names_can_be_imported(commit):
     page = released(commit, CONTRACTS[commit])
     if page is None:
         pytest.skip("the released version is not in the history")

@@ -1,4 +1,4 @@
-"""Nothing is defined that nothing uses."""
+"""The source defines no unused names."""
 
 import ast
 import re
@@ -12,15 +12,15 @@ from tests.run import CODE, ROOT
 SOURCE = [name for name in (*CODE, "schemas", "bench") if name != "tests"]
 FOR_LIBRARIES = {
     "_", "_print_message", "bottom_toolbar", "complete_event", "fullname", "get_code", "lex", "lex_document",
-    "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit",
+    "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit", "__getattr__", "DOCUMENTATION",
 }  # fmt: skip
-"""What a library calls or reads."""
+"""Names that third-party libraries call or read."""
 FOR_OTHERS = {"INVALID", "padding"}
-"""Pacemaker's numbers for how an operation ended are listed without gaps; of a probe only the size counts."""
+"""Pacemaker's execution status codes are listed completely, and a probe's padding is never read."""
 
 
 def named_in_texts():
-    """What templates and scripts say, and the strings by which tables name functions."""
+    """Return the names that templates, scripts and lookup tables refer to as text."""
     found = set()
     for path in (path for name in SOURCE for path in (ROOT / name).rglob("*") if path.is_file()):
         if path.suffix in (".html", ".js"):
@@ -38,10 +38,12 @@ def test_all_names_are_used():
     vulture = Vulture()
     vulture.scavenge([str(ROOT / name) for name in (*SOURCE, "tests", "packages")])
     known = named_in_texts() | FOR_LIBRARIES | FOR_OTHERS
+    json_keys = set((ROOT / "tests/unit/crmsh/json_keys.txt").read_text().split())  # read by users' programs
     unused = [
         f"{path}:{each.first_lineno}: {each.name}"
         for each in vulture.get_unused_code()
         if (path := Path(each.filename).relative_to(ROOT)).parts[0] != "tests"
+        and not (each.typ in ("variable", "attribute") and each.name in json_keys)
         and known.isdisjoint((each.name, each.name.removeprefix("_")))
     ]
     assert not unused, "\n".join(unused)

@@ -1,8 +1,10 @@
-"""The formats of the source tree that is the current directory, which may be that of a released version.
+"""Describes the wire and storage formats of the source tree in the current directory, which may be a released one.
 
-usage: python tests/wire/formats.py list       tag, fields and words of each; tests/wire/formats.txt is made so
-       python tests/wire/formats.py examples   the bytes of values with every field, kind and word, as JSON
-       python tests/wire/formats.py again      such JSON on standard input, decoded and encoded again
+usage: python tests/wire/formats.py list|examples|again
+
+- list: print the tags, fields and enumerated values, as in tests/wire/formats.txt.
+- examples: print encoded examples of every field and variant, as JSON.
+- again: read such examples from standard input, then decode and re-encode them.
 """
 
 import datetime
@@ -24,8 +26,8 @@ FORMATS = {
     "nodes: streams": (PACKED, "heartbeat.session.messages:Segment", "heartbeat.session_messages:Segment"),
     "nodes: in the group of Corosync": (PACKED, "heartbeat.corosync.messages:GroupMessage"),
     "nodes: controllers": (PACKED, "crmd.peer_messages:PeerMessage"),
-    "nodes: incidents": (JSON, "crmd.incidents.files:NodeIncidents"),
-    "nodes: a look around": (JSON, "host.health.surroundings:Observation"),
+    "nodes: incidents": (JSON, "crmd.incidents.storage:NodeIncidents", "crmd.incidents.files:NodeIncidents"),
+    "nodes: a look around": (JSON, "host.health.node_inspection:Observation", "host.health.surroundings:Observation"),
     "arbiter: question": (PACKED, "heartbeat.tiebreak.messages:Ask"),
     "arbiter: answer": (PACKED, "heartbeat.tiebreak.messages:ArbiterAnswer", "heartbeat.tiebreak.messages:Answer"),
     "joining: from the new machine": (PACKED, "host.joining.messages:FromNew", "crmsh.joining.messages:FromNew"),
@@ -57,28 +59,61 @@ FORMATS = {
         "cib.disk.journal:Entry",
         "cib.journal:Entry",
     ),
-    "disk: record of the CIB": (JSON, "cib.disk.start:StoreRecord", "cib.store_start:StoreRecord"),
-    "disk: history of the CIB": (JSON, "cib.replication.history:_Record", "cib.history:_Record"),
+    "disk: record of the CIB": (
+        JSON,
+        "cib.disk.startup_recovery:StoreRecord",
+        "cib.disk.start:StoreRecord",
+        "cib.store_start:StoreRecord",
+    ),
+    "disk: history of the CIB": (
+        JSON,
+        "cib.replication.version_history:_Record",
+        "cib.replication.history:_Record",
+        "cib.history:_Record",
+    ),
     "disk: a CIB that was set aside": (JSON, "cib.store:KeptCib"),
-    "disk: the executor's head": (PACKED, "lrmd.run_directory:SavedHead"),
-    "disk: the executor's resources": (PACKED, "lrmd.run_directory:SavedResource"),
-    "disk: the executor's operations": (PACKED, "lrmd.run_directory:OperationNote"),
-    "disk: the executor's secrets": (PACKED, "lrmd.run_directory:KeptValues"),
+    "disk: the executor's head": (PACKED, "lrmd.saved_state_files:SavedHead", "lrmd.run_directory:SavedHead"),
+    "disk: the executor's resources": (
+        PACKED,
+        "lrmd.saved_state_files:SavedResource",
+        "lrmd.run_directory:SavedResource",
+    ),
+    "disk: the executor's operations": (
+        PACKED,
+        "lrmd.saved_state_files:InFlightRecord",
+        "lrmd.run_directory:OperationNote",
+    ),
+    "disk: the executor's secrets": (PACKED, "lrmd.saved_state_files:SecretValues", "lrmd.run_directory:KeptValues"),
     "disk: an incident": (JSON, "crmd.incidents.records:Incident"),
-    "disk: unfinished incidents": (JSON, "crmd.incidents.chronicle:UnfinishedIncidents"),
-    "disk: the last drill": (JSON, "crmd.incidents.last_drill:Drilled"),
-    "disk: adopted from Pacemaker": (JSON, "host.adopting.from_pacemaker:Notes", "crmsh.adopting.changing:_Notes"),
+    "disk: unfinished incidents": (
+        JSON,
+        "crmd.incidents.outage_detection:UnfinishedIncidents",
+        "crmd.incidents.chronicle:UnfinishedIncidents",
+    ),
+    "disk: the last drill": (JSON, "crmd.incidents.last_drill_result:Drilled", "crmd.incidents.last_drill:Drilled"),
+    "disk: adopted from Pacemaker": (
+        JSON,
+        "host.adoption.from_pacemaker:RollbackState",
+        "host.adopting.from_pacemaker:Notes",
+        "crmsh.adopting.changing:_Notes",
+    ),
     "disk: adopted from Heartbeat": (
         JSON,
+        "host.adoption.from_heartbeat:_RollbackState",
         "host.adopting.from_heartbeat:_Notes",
         "crmsh.adopting.from_heartbeat:_Notes",
     ),
-    "disk: what a join has moved": (JSON, "host.joining.node_files:_Notes", "crmsh.joining.node_files:_Notes"),
+    "disk: what a join has moved": (
+        JSON,
+        "host.joining.config_file_transfer:_Journal",
+        "host.joining.node_files:_Notes",
+        "crmsh.joining.node_files:_Notes",
+    ),
     "disk: a backup": (JSON, "host.backups.archive:_Contents"),
 }
-"""How each is encoded, and where its types are: today first, then in released versions that had another name."""
+"""The codec of each format, the current location of its types, and their locations in released versions."""
 EXAMPLES = 40
-"""Of each kind of message: more than a field has kinds or words."""
+"""The number of examples per message type. It exceeds the number of variants of any field."""
 DEEPEST = 12
 PLAIN = {
     kinds.AnyType: "any", kinds.BoolType: True, kinds.BytesType: b"bytes", kinds.FloatType: 1.5, kinds.NoneType: None,
@@ -87,7 +122,7 @@ PLAIN = {
 
 
 def type_of(places):
-    """None where this version has no such format."""
+    """Return a format's type, or None if this version does not have the format."""
     for place in places:
         module, _, names = place.partition(":")
         if is_here(module):
@@ -98,7 +133,7 @@ def type_of(places):
 
 
 def is_here(module):
-    """Whether this tree has it: an installed version must not stand in."""
+    """Return whether this source tree contains the module. An installed version must not substitute for it."""
     return Path(*module.split(".")).with_suffix(".py").exists()
 
 
@@ -116,7 +151,7 @@ def alternatives(kind):
 
 
 class Listing:
-    """Each structure is told once, where it is met first. Names of Python's classes are not in it."""
+    """Lists each structure once, at its first use, without Python class names."""
 
     def __init__(self):
         self.lines = []
@@ -164,7 +199,7 @@ class Listing:
 
 
 def example(kind, turn, depth=0):
-    """`turn` chooses among kinds and words, differently at each depth."""
+    """Return an example value. `turn` selects the variants, differently at each depth."""
 
     def one_of(choices):
         return choices[turn % len(choices)], turn // len(choices) + turn

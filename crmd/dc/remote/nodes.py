@@ -1,4 +1,6 @@
-"""Applies the states of remote nodes to each decision, and runs the writes and deadlines that end those states."""
+"""Filters each transition by the states of the remote nodes, and runs the writes and deadlines that end those
+states.
+"""
 
 from __future__ import annotations
 
@@ -7,14 +9,15 @@ from typing import NamedTuple
 
 from cib.configuration import ConfiguredRemote
 from cib.requests import Request
-from cib.typed.status_view import RemoteStateView, erased_resources
-from cib.typed.status_view import remote_states as recorded_states
-from crmd.dc.execution import Execution
+from cib.typed_views.status_view import RemoteStateView, erased_resources
+from cib.typed_views.status_view import remote_states as recorded_states
+from crmd.dc.action_execution import Execution
+from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
-from crmd.dc.remote import graph_filter
-from crmd.dc.remote.first_use import NOT_YET_USED, FirstUse
+from crmd.dc.remote import transition_filter
 from crmd.dc.remote.joins import RemoteJoins
+from crmd.dc.remote.mixed_version_guard import NOT_YET_USED, FirstUse
 from crmd.dc.remote.reachability import AFTER_CHANGE_MS, Reachability
 from crmd.dc.remote.session import Link, NoAnswer, RetryStarted
 from crmd.dc.remote.states import (
@@ -29,25 +32,28 @@ from crmd.dc.remote.states import (
     restriction,
     waits_for_lease,
 )
-from crmd.dc.resets import Resets
-from crmd.recorded import remote_states
+from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.connection_results import CONNECTION
-from crmd.recorded.remote_states import state_of
-from crmd.recorded.result_places import may_run
+from crmd.recorded.operation_history import may_run
+from crmd.recorded.remote_connection_results import CONNECTION
+from crmd.recorded.remote_node_states import state_of
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
-from crmd.timers import Timer, Whose
+from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import ClusterSettings, Quorum
-from ipc.notice import OTHER, Notices, Topic, state_topic
-from ipc.units import Milliseconds
+from ipc.status_notices import OTHER, Notices, Topic, state_topic
+from ipc.time_units import Milliseconds
 from lrmd.messages import OcfExit
 from pengine.graph import Graph
 
-REMOTE_TIMER = Timer(Whose.DC, "remote")
+REMOTE_TIMER = Timer(TimerOwner.DC, "remote")
 
 
 class _Observation(NamedTuple):
-    """The facts about a node that can change without causing a new decision by themselves."""
+    """A snapshot of a remote node's connection and fencing state.
+
+    A change to this state does not trigger a scheduler run automatically. The DC therefore compares successive
+    snapshots and requests a run when they differ.
+    """
 
     link: Link
     joining_through: frozenset[str]
@@ -58,7 +64,7 @@ class _Observation(NamedTuple):
 
 
 class RemoteNodes:
-    """The remote, guest and bundle nodes in one DC term."""
+    """The DC's component that tracks remote, guest and bundle nodes, and withholds actions that are unsafe for them."""
 
     def __init__(
         self,
@@ -67,7 +73,7 @@ class RemoteNodes:
         cib: CibView,
         join: Join,
         execution: Execution,
-        resets: Resets,
+        resets: ClusterFencingStatus,
         settings: ClusterSettings,
     ) -> None:
         self._outbox = outbox
@@ -80,21 +86,24 @@ class RemoteNodes:
         self._first_use = FirstUse(cib, join)
         self._reachability = Reachability(outbox, me, cib, join, execution)
         self._watched: dict[str, _Observation] = {}
-        """The nodes that restricted the last graph, as they were at that decision."""
+        """The nodes that restricted the last graph, as they were at that time."""
         self._must_stop = False
         """Whether the loss of quorum requires this partition to stop its resources."""
         self._takeover_deadline: int | None = None
-        """Until when those stops wait for a quorate partition to take the remote nodes over."""
+        """The time until which stops on remote nodes wait for a quorate partition to take the nodes over."""
         self._timer_at: int | None = None
         self.joins = RemoteJoins(outbox, cib, join, execution)
         self.states: dict[str, State] = {}
-        """The state of each node at the last decision."""
+        """The state of each node at the last scheduler run."""
         self.advice: Notices = {}
 
     # decisions
 
     def upkeep(self, quorum: Quorum) -> list[Request]:
-        """Return the writes that must precede a decision: they record whether remote nodes may be used yet."""
+        """Return the CIB updates that set or clear the flag showing that the cluster uses remote nodes.
+
+        The updates must be written before the scheduler runs.
+        """
         if requests := self._first_use.upkeep(quorum):
             return requests
         if why := self._first_use.why_not:
@@ -102,16 +111,19 @@ class RemoteNodes:
                 return []
             states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
             unused = (each.name for each in states if not each.in_ccm and each.absent != why)
-            return [request for node in unused for request in remote_states.unused(node, why)]
+            return [request for node in unused for request in remote_node_states.unused(node, why)]
         waiting = (each.name for each in self._reachability.absent() if each.absent in NOT_YET_USED)
-        return [request for node in waiting for request in remote_states.back(self._cib, node)]
+        return [request for node in waiting for request in remote_node_states.clear_absence(self._cib, node)]
 
     def admit(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
-        """Return the part of a graph that may run now, and start the writes and deadlines that release the rest."""
-        if changes := graph_filter.maintenance_changes(graph):
-            self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_states.maintenance(changes))
+        """Return the transition graph without the actions that the state of a remote node makes unsafe for now.
+
+        Also start the CIB writes and timers that will unblock those actions.
+        """
+        if changes := transition_filter.maintenance_changes(graph):
+            self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_node_states.maintenance(changes))
         if self._first_use.why_not:
-            graph = graph_filter.without_bundles(graph)
+            graph = transition_filter.without_bundles(graph)
         facts = self._facts(graph)
         states = {node: classify(each) for node, each in facts.items()}
         restrictions = {
@@ -120,7 +132,7 @@ class RemoteNodes:
             if BLOCKED[state]
         }
         cluster_size = len(self._cib.node_names()) + len(self._cib.remote_nodes())
-        allowed = graph_filter.without_blocked(graph, restrictions, cluster_size)
+        allowed = transition_filter.without_blocked(graph, restrictions, cluster_size)
 
         for node, state in states.items():
             self._enter(node, state, facts[node], now)
@@ -133,7 +145,10 @@ class RemoteNodes:
         return allowed
 
     def _enter(self, node: str, state: State, facts: Facts, now: Milliseconds) -> None:
-        """Perform the side effects of a state. Repeating them does not extend a deadline."""
+        """Start the CIB writes, pings or timers that a remote node's state requires.
+
+        Calling this again for the same state does not extend a deadline.
+        """
         deadtime_ms = self._settings.deadtime_ms
         if state is not self.states.get(node):
             self._outbox.note("debug", "remote.state", f"{node} is in state {state.name}", node=node, state=state.name)
@@ -141,7 +156,7 @@ class RemoteNodes:
             members = self._failed_on_others(node)
             requests = [request for member in members for request in self._cib.delete_resource_history(member, node)]
             self._outbox.write(Upkeep("outdated failures of a connection"), requests)
-            self._execution.look_again(now)
+            self._execution.request_scheduler_run(now)
         elif state is State.LAST_ATTEMPT and facts.session.link is not Link.RETRYING:
             self._routes.apply(node, RetryStarted(now + silence_ms(deadtime_ms)))
             self._reachability.ping_by(node, now)
@@ -151,9 +166,12 @@ class RemoteNodes:
             self._routes.set_lease_deadline(node, now + emptied_ms(deadtime_ms, self._settings.stop_grace_ms))
 
     def _await_takeover(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
-        """Delay the stops on remote nodes after a loss of quorum, so that a quorate partition can take the nodes over.
+        """After a loss of quorum, delay stopping the resources on remote nodes, so that a quorate partition can take
+        those nodes over.
 
-        That partition starts their resources nowhere else until it owns the node, has fenced it, or the lease is over.
+        The delay cannot make a resource run twice. Before the quorate partition starts a remote node's resources
+        elsewhere, it must connect to the node, fence it, or wait until the node has stopped its own resources (lease
+        expiry).
         """
         must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
         if must_stop != self._must_stop:
@@ -163,10 +181,14 @@ class RemoteNodes:
             return graph
         remotes = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
         bundles = {node for node, host in self._routes.hosts().items() if host in remotes}
-        return graph_filter.without_stops(graph, remotes | bundles)
+        return transition_filter.without_stops(graph, remotes | bundles)
 
     def check_watched(self, now: Milliseconds) -> None:
-        """Request a new decision if a node that restricted the last graph has changed. Called after every event."""
+        """Request a scheduler run if actions were withheld because of a remote node's state, and that state has since
+        changed.
+
+        This is called after every event.
+        """
         if not self._watched:
             return
         changed = [node for node, current in self._observe(self._watched).items() if current != self._watched[node]]
@@ -175,7 +197,7 @@ class RemoteNodes:
         if not self._watched:
             self._execution.abort(f"the state of {changed[0]} changed", now)
         elif changed:
-            self._execution.look_again(now)  # an abort would interrupt the connections to the other nodes
+            self._execution.request_scheduler_run(now)  # an abort would interrupt the connections to the other nodes
 
     # queries
 
@@ -186,8 +208,8 @@ class RemoteNodes:
         if not records:
             return {}
         in_flight = (each.operation for each in self._execution.under_way())
-        connecting = graph_filter.connected_by(graph) | {op.resource for op in in_flight if op.agent == CONNECTION}
-        fenced, excluded = graph_filter.fenced_by(graph), self._reachability.excluded_members()
+        connecting = transition_filter.connected_by(graph) | {op.resource for op in in_flight if op.agent == CONNECTION}
+        fenced, excluded = transition_filter.fenced_by(graph), self._reachability.excluded_members()
         return {
             node: Facts(
                 kind=_kind(records[node], remotes.get(node)),
@@ -209,7 +231,9 @@ class RemoteNodes:
         }
 
     def _observe(self, nodes: Iterable[str]) -> dict[str, _Observation]:
-        """Observe all nodes in one call, which reads the status section only once."""
+        """Return the connection and fencing state of each given remote node, reading the CIB status section
+        only once.
+        """
         hosts = self._routes.hosts()
         member_being_fenced = any(self._resets.under_way(each.member.name) for each in self._join.members)
         return {
@@ -230,7 +254,9 @@ class RemoteNodes:
         return History(recorded, active, erased_resources(self._cib.document, node))
 
     def _failed_on_others(self, node: str) -> list[str]:
-        """Return the members, other than the owner, whose history of the connection ends with a failure."""
+        """Return the members on which a remote node's connection resource last failed, except the one that
+        now runs it.
+        """
         owner = self._routes.session(node).owner
         histories = {member: self._cib.history(member, node) for member in self._cib.node_rows() if member != owner}
         return [
@@ -241,7 +267,7 @@ class RemoteNodes:
 
     def _advice(self, facts: dict[str, Facts]) -> Iterator[tuple[str, Topic]]:
         for each in self._reachability.absent():
-            yield f"{each.name} is not connected to: {each.absent}.", state_topic(each.name)
+            yield f"{each.name} is not connected: {each.absent}.", state_topic(each.name)
         awaited = []
         for node, state in self.states.items():
             if state is State.FOREIGN_OWNER:
@@ -249,7 +275,7 @@ class RemoteNodes:
             elif state is State.NO_LEASE and not facts[node].in_maintenance:
                 yield (
                     (
-                        f"{node} was lost in maintenance and will not stop its resources by itself. "
+                        f"{node} was lost in maintenance mode and will not stop its resources by itself. "
                         f"If you are sure that it is powered off, run: stonith_admin --confirm={node}"
                     ),
                     state_topic(node),
@@ -268,35 +294,41 @@ class RemoteNodes:
     # pings and deadlines
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:
-        """Handle a member's successful ping."""
+        """Handle a member's report that a remote node answered its ping."""
         self._reachability.reached(member, node, now)
 
     def configured(self, now: Milliseconds) -> None:
-        """Ping soon after a configuration change, which may have corrected an address or a certificate."""
+        """Ping unreachable remote nodes soon after a configuration change, which may have fixed an address or
+        certificate.
+        """
         if self._reachability.next_ping:
             for node in self._reachability.next_ping:
                 self._reachability.ping_by(node, now + AFTER_CHANGE_MS)
             self._set_timer(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """Handle REMOTE_TIMER."""
+        """Handle the expired timers of remote nodes, and send the pings that are due.
+
+        The timers limit how long the DC waits for a node to be reconnected, to stop its own resources (lease expiry),
+        or to be taken over by another partition.
+        """
         self._timer_at = None
         for node, session in list(self._routes.sessions.items()):
             if _is_due(session.retry_deadline, now):
                 self._routes.apply(node, NoAnswer())
-                self._execution.abort(f"no member reaches {node}", now)
+                self._execution.abort(f"no cluster node can reach {node}", now)
             if _is_due(session.lease_deadline, now):
                 self._lease_expired(node, now)
         if _is_due(self._takeover_deadline, now):
             self._takeover_deadline = None
-            self._execution.look_again(now)
+            self._execution.request_scheduler_run(now)
         self._reachability.send_due(now)
         self._set_timer(now)
 
     def _lease_expired(self, node: str, now: Milliseconds) -> None:
         self._routes.set_lease_deadline(node, None)
         if not self._cib.options().stonith_enabled and _presence(state_of(self._cib, node)) is not Presence.DOWN:
-            text = f"the lease of {node} has expired, so its resources count as stopped"
+            text = f"the lease of remote node {node} has expired, so its resources are assumed to be stopped"
             self._outbox.note("warning", "remote.empty", text, node=node)
             self._outbox.write(Upkeep("an expired lease"), self._routes.mark_down(node, fenced=False))
             self._execution.abort(text, now)

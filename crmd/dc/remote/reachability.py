@@ -6,17 +6,17 @@ the member permanently, and the node could be fenced when it loses its owner.
 
 from __future__ import annotations
 
-from cib.typed.status_view import RemoteStateView, remote_states_with
+from cib.typed_views.status_view import RemoteStateView, remote_states_with
 from cib.values.attribute_names import fail_count_name
-from crmd.dc.execution import Execution
+from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
-from crmd.dc.remote.first_use import NOT_YET_USED
+from crmd.dc.remote.mixed_version_guard import NOT_YET_USED
 from crmd.peer_messages import REMOTE_NODES, TryToReach
-from crmd.recorded import remote_states
+from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.remote_states import STOPPED_THERE, state_of
-from ipc.units import Milliseconds
+from crmd.recorded.remote_node_states import STOPPED_THERE, state_of
+from ipc.time_units import Milliseconds
 
 SHORT_INTERVAL_MS = 3000
 """The ping interval for a node that was shut down, or that has no owner."""
@@ -33,7 +33,7 @@ def capable_members(join: Join) -> list[str]:
 
 
 class Reachability:
-    """The ping schedule of one DC term."""
+    """Schedules pings to the remote nodes that are offline or that a member failed to connect to."""
 
     def __init__(self, outbox: DcOutbox, me: str, cib: CibView, join: Join, execution: Execution) -> None:
         self._outbox = outbox
@@ -45,13 +45,16 @@ class Reachability:
         self.next_ping: dict[str, int] = {}
 
     def absent(self) -> list[RemoteStateView]:
-        """Return the configured nodes that the cluster neither connects to nor fences."""
+        """Return the remote nodes that the CIB marks as absent.
+
+        The cluster neither connects to nor fences such nodes.
+        """
         remotes = self._cib.remote_nodes()
         states = remote_states_with(self._cib.document, "absent") if remotes else ()
         return [each for each in states if each.name in remotes]
 
     def excluded_members(self) -> dict[str, list[str]]:
-        """Return, by node, the members on which its connection failed to start.
+        """Map each remote node to the members on which its connection resource failed to start.
 
         Nodes with a `reconnect_interval` are omitted: the administrator has chosen when to try again.
         """
@@ -67,7 +70,7 @@ class Reachability:
         return found
 
     def schedule(self, now: Milliseconds) -> None:
-        """Update `next_ping` to list exactly the nodes that need one."""
+        """Update the ping schedule, `next_ping`, so that it lists exactly the remote nodes that need to be pinged."""
         urgent = {node: self._execution.routes.session(node).owner is None for node in self.excluded_members()}
         urgent |= {each.name: each.absent == STOPPED_THERE for each in self.absent() if each.absent not in NOT_YET_USED}
         latest = {node: now + (SHORT_INTERVAL_MS if soon else LONG_INTERVAL_MS) for node, soon in urgent.items()}
@@ -78,20 +81,24 @@ class Reachability:
         self.next_ping[node] = min(deadline, self.next_ping.get(node, deadline))
 
     def send_due(self, now: Milliseconds) -> None:
-        """Request the pings that are due: from the excluded members, or else from each member in turn."""
+        """Ask cluster members to ping each remote node whose ping is due.
+
+        A remote node is pinged by the members that previously failed to connect to it. If no member has failed, the
+        members take turns.
+        """
         remotes, members, excluded = self._cib.remote_nodes(), capable_members(self._join), self.excluded_members()
         for node in [node for node, at in self.next_ping.items() if at <= now]:
             del self.next_ping[node]
             if node in remotes and members:
                 self._sent += 1
                 for member in excluded.get(node) or (members[self._sent % len(members)],):
-                    self._outbox.say(member, TryToReach(node, remotes[node].address, self._me, 0))
+                    self._outbox.send(member, TryToReach(node, remotes[node].address, self._me, 0))
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:
-        """Allow the connection again after a successful ping."""
+        """Allow a remote node's connection resource to start again, after the node answered a member's ping."""
         if member in self.excluded_members().get(node, ()):
             self._outbox.write(Upkeep("a connection's fail count"), self._cib.clear_failures(member, node))
-            self._execution.abort(f"{member} reaches {node} again", now)
+            self._execution.abort(f"{member} can reach {node} again", now)
         if state_of(self._cib, node).absent not in ("", *NOT_YET_USED):
-            self._outbox.write(Upkeep("a remote node's return"), remote_states.back(self._cib, node))
-            self._execution.abort(f"{node} answers again", now)
+            self._outbox.write(Upkeep("a remote node's return"), remote_node_states.clear_absence(self._cib, node))
+            self._execution.abort(f"{node} is reachable again", now)

@@ -1,8 +1,8 @@
-"""The state of a remote, guest or bundle node at a decision, and the actions that each state blocks (pure).
+"""The states of remote, guest and bundle nodes, and the actions that each state blocks (pure).
 
-The scheduler plans from the recorded history. The history of a node that has not joined may lack the latest orders, so
-the DC withholds the actions that would be unsafe if it does. `classify` names the state, and `restriction` returns what
-the state blocks. docs/design/remote-nodes.md explains each row.
+The scheduler plans from the recorded history. The history of a node that has not joined may lack the latest operations,
+so the DC withholds the actions that would then be unsafe. `classify` returns the state, and `restriction` returns the
+blocked actions. docs/design/remote-nodes.md explains each row.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from crmd.dc.remote.session import TRANSITIONS, Link, RetryStarted, Session
 
 
 class Kind(Enum):
-    """The kinds of nodes that are not members."""
+    """The kinds of node that do not run the cluster stack: remote, guest and bundle nodes."""
 
     REMOTE = auto()
     GUEST = auto()
@@ -26,7 +26,7 @@ class Kind(Enum):
 
 
 class Presence(Enum):
-    """What the status section records about a node."""
+    """The state of a remote, guest or bundle node according to the CIB status section."""
 
     NEVER_SEEN = auto()
     UP = auto()
@@ -35,12 +35,12 @@ class Presence(Enum):
 
 
 class State(Enum):
-    """The state of a node at a decision."""
+    """The state of a remote, guest or bundle node at a scheduler run."""
 
     ONLINE = auto()
-    """The node accepts orders."""
+    """The node accepts action requests."""
     MOVING = auto()
-    """The node accepts orders, and its connection is being moved or restarted."""
+    """The node accepts action requests, and its connection is being moved or restarted."""
     OFFLINE = auto()
     """The node runs nothing, or the cluster does not use it."""
     FIRST_CONTACT = auto()
@@ -72,11 +72,11 @@ class State(Enum):
     NO_LEASE = auto()
     """Fencing is disabled, and the node was lost in maintenance. It never stops its resources by itself."""
     HOST_UNAVAILABLE = auto()
-    """The host of a bundle node accepts no orders."""
+    """The host of a bundle node accepts no action requests."""
 
 
 class Block(Flag):
-    """The classes of actions that a state can block."""
+    """The classes of actions that the DC can withhold because of a remote node's state."""
 
     NOTHING = 0
     OPERATIONS = auto()
@@ -94,7 +94,7 @@ class Block(Flag):
 
 
 class Facts(NamedTuple):
-    """Everything that determines the state of a node."""
+    """The inputs from which `classify` derives the state of a remote, guest or bundle node."""
 
     kind: Kind = Kind.REMOTE
     presence: Presence = Presence.UP
@@ -116,23 +116,28 @@ class Facts(NamedTuple):
 
     @property
     def joined(self) -> bool:
-        """Whether the node has an owner."""
+        """Whether the remote node has joined the DC through a cluster member."""
         return self.session.link is Link.JOINED
 
     @property
     def holders(self) -> int:
-        """The number of members that hold the connection."""
+        """The number of cluster members through which the remote node has joined or is joining."""
         return len({*self.session.joining_through, self.session.owner} - {None})
 
     @property
     def may_retry(self) -> bool:
-        """Whether a last attempt to reach the node is in progress, or can begin."""
+        """Whether the cluster is making, or may still make, one last attempt to reach the remote node before fencing
+        it.
+        """
         link = self.session.link
         return link is Link.RETRYING or (self.has_excluded_members and RetryStarted in TRANSITIONS[link])
 
     @property
     def is_new(self) -> bool:
-        """Whether this is a remote node that was never seen, and that cannot be assumed to be empty."""
+        """Whether the cluster has never seen this remote node and `startup-fencing` is enabled.
+
+        The DC must then assume that the node may be running resources.
+        """
         return self.presence is Presence.NEVER_SEEN and self.kind is Kind.REMOTE and self.startup_fencing
 
 
@@ -188,7 +193,7 @@ BLOCKED: dict[State, Block] = {
 
 
 class History(NamedTuple):
-    """The resources in a node's recorded history."""
+    """The resources that have an operation history on a remote node, according to the CIB."""
 
     recorded: frozenset[str] = frozenset()
     active: frozenset[str] = frozenset()
@@ -208,7 +213,7 @@ ALL_RESOURCES = AllResources()
 
 
 class Restriction(NamedTuple):
-    """The actions that are blocked because of one node."""
+    """The transition actions that the DC must withhold because of one remote node's state."""
 
     blocked: Block
     resources: frozenset[str] | AllResources = frozenset()
@@ -216,7 +221,10 @@ class Restriction(NamedTuple):
 
 
 def classify(facts: Facts) -> State:
-    """Return the state of the first rule that matches."""
+    """Return the state of a remote, guest or bundle node.
+
+    The first classification rule that matches `facts` decides.
+    """
     return next(state for state, matches in (_BUNDLE_RULES if facts.kind is Kind.BUNDLE else _RULES) if matches(facts))
 
 
@@ -232,7 +240,10 @@ def restriction(state: State, facts: Facts, history: History) -> Restriction:
 
 
 def waits_for_lease(state: State, facts: Facts) -> bool:
-    """Return whether the node counts as empty once it has been without an owner for a whole lease."""
+    """Return whether the DC waits for a disconnected remote node's lease to expire.
+
+    After that time, the node is assumed to have stopped its own resources.
+    """
     return state in (State.LEASE_EXPIRING, State.FIRST_CONTACT) and facts.has_lease and not facts.fencing_enabled
 
 

@@ -1,15 +1,10 @@
-"""The faults and requests that apply to a scenario. A kind appears in a list as often as it weighs."""
+"""Lists the faults and requests that apply to a scenario. Each kind is repeated according to its weight."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
-from lab.simulator.scenario import BETWEEN_TWO, GUEST, HARMLESS, KINDS, OF_COROSYNC, REMOTES
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from lab.simulator.scenario import Scenario
+from lab.simulator.scenario import COROSYNC_FAULTS, GUEST, HARMLESS, KINDS, REMOTES, TWO_NODE_FAULTS, Scenario
 
 _OF_OWNERS = ("owner_dies", "dc_dies", "owners_controller_dies", "owner_stops", "owner_split_off")
 _OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")
@@ -18,12 +13,18 @@ _OF_INSTANCES = ("instance_crashes", "instance_operation_fails", "instance_host_
 
 
 def may_stall_members(scenario: Scenario) -> bool:
-    """An arbiter without fencing protects only as long as each node can stop its services within stop-grace."""
+    """Return whether members may be stalled.
+
+    An arbiter without fencing is safe only if each node can stop its services within stop-grace.
+    """
     return scenario.fencing or scenario.third_party != "arbiter"
 
 
 def may_cut_links(scenario: Scenario) -> bool:
-    """A lease does not protect a remote node if two partitions may both run services."""
+    """Return whether links to remote nodes may be cut.
+
+    A lease does not protect a remote node if two partitions may both run services.
+    """
     return scenario.fencing or (scenario.no_quorum_policy == "stop" and len(scenario.nodes) > 2)
 
 
@@ -34,9 +35,9 @@ def storm_kinds(scenario: Scenario) -> tuple[str, ...]:
     kinds = [kind for kind in kinds if kind not in ("move_preference", "standby")]  # part of "request"
     kinds.append("kill_heartbeat_and_lrmd")
     if scenario.third_party:
-        kinds += _weighted(BETWEEN_TWO)
+        kinds += _weighted(TWO_NODE_FAULTS)
     if scenario.corosync is not None:
-        kinds += _weighted(OF_COROSYNC) + ["third_party_cut"] * 3 * bool(scenario.corosync.device_votes)
+        kinds += _weighted(COROSYNC_FAULTS) + ["third_party_cut"] * 3 * bool(scenario.corosync.device_votes)
     if scenario.remotes:
         kinds += (*_OF_OWNERS, *_OF_REMOTES * 2, *_OF_LINKS * 2 * may_cut_links(scenario))
         kinds += ["owners_controller_stalls"] * may_stall_members(scenario)

@@ -2,39 +2,37 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
-from lab.simulator.agents import AgentFault
 from lab.simulator.combined import layout
 from lab.simulator.combined.fault_kinds import may_cut_links
-from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
-from lab.simulator.journeys import BEGINS_WITHIN_MS, Journey
-from lab.simulator.remote_faults import kill_both
+from lab.simulator.fault_storm import StormCluster
+from lab.simulator.faults.live_migration import BEGINS_WITHIN_MS, DisturbedMigration
+from lab.simulator.faults.remote_nodes import kill_both
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lab.simulator.nodes.process import SimulatedProcess
+from lab.simulator.nodes.remote_node import SimulatedRemote
 from lab.simulator.scenario import GUEST, LAUNCHER, REMOTES
 
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable
-
-    from lab.simulator.combined.cluster import CombinedCluster
-    from lab.simulator.process import SimulatedProcess
-    from lab.simulator.remote_machine import SimulatedRemote
-
-    Mishap = tuple[str, Callable[[], None]]
+Mishap = tuple[str, Callable[[], None]]
 
 ISOLATION_MS = 55_000
 """Longer than a lease and the time that the cluster adds to it."""
 
 
 class Sequences:
-    """Each kind is a method, as in `faults.Injector`."""
+    """Injects multi-step fault sequences. Each public method is one kind of sequence."""
 
-    def __init__(self, cluster: CombinedCluster) -> None:
+    def __init__(self, cluster: StormCluster) -> None:
         self._cluster, self._world, self._scenario = cluster, cluster.world, cluster.scenario
+        self.busy_until = 0
+        """The end of the fault sequence in progress."""
 
     def disturbed_migration(self, rng: random.Random) -> str:
-        """Migrate a virtual machine or a guest node, with up to five mishaps."""
+        """Migrate a virtual machine or a guest node while injecting several faults."""
         cluster, scenario = self._cluster, self._scenario
         name = LAUNCHER if GUEST in scenario.remotes and rng.random() < 0.3 else layout.MIGRANT
         hosts = [
@@ -44,10 +42,10 @@ class Sequences:
         if source is None:
             return f"{name} (runs nowhere)"
         target = rng.choice([each for each in hosts if each is not source])
-        journey = Journey(cluster, name, source, target, rng)
+        journey = DisturbedMigration(cluster, name, source, target, rng)
         possible = [
             (text, mishap)
-            for text, mishap in journey.mishaps() + journey.rough_mishaps()
+            for text, mishap in journey.disturbances() + journey.severe_disturbances()
             if may_cut_links(scenario) or not any(text == f"{role} is cut off" for role in journey.remote_roles())
         ]
         mishaps = rng.choices(possible, k=rng.randint(0 if journey.remote_roles() else 1, 3))
@@ -75,8 +73,8 @@ class Sequences:
         for way in ways:
             cluster.network.cut(*way)
         duration = 8_000 if self._scenario.fencing else ISOLATION_MS
-        self._world.after(duration, partial(cluster.network.mend, ways))
-        cluster.busy_until = self._world.now + duration
+        self._world.after(duration, partial(cluster.network.restore_paths, ways))
+        self.busy_until = self._world.now + duration
         kinds = ("kill_both_remote_processes", "kill_both_remote_processes", "kill_remoted", "kill_remote_lrmd")
         for kind in rng.sample((*kinds, "remoted_stalls", "kill_crmd", "dc_dies"), 2):
             self._world.after(rng.randint(0, duration // 3), partial(cluster.inflict, kind))

@@ -1,135 +1,60 @@
-"""Corosync's rings and the agreed order in them, as its clients can tell: there are no packets, and no token.
+"""Simulates Corosync's rings and total message order as clients observe them, without modelling packets.
 
-A ring delivers while all its members run and reach each other. Otherwise it stands still, is given up after `token`,
-and those that reach each other form another one: after `consensus` where one is missing, else at once. Those that go
-from one ring into the next together have delivered the same in it; one that splits off may have more or less.
+A ring delivers messages while all its members are running and connected. Otherwise it stalls and is abandoned after the
+`token` timeout. The connected nodes then form a new ring, immediately if no member is missing and otherwise after the
+`consensus` timeout. Nodes that enter the next ring together have delivered the same messages. A node that splits off
+may have delivered more or fewer.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol
-
 from heartbeat.corosync.messages import Process, RingId
-from lab.simulator.corosync.group import Group, Sent
-from lab.simulator.corosync.votequorum import QuorumDevice, Votequorum, count
+from lab.simulator.corosync.ring import Corosync, CorosyncHost, Ring
+from lab.simulator.corosync.ring_quorum import QuorumDevice, compute_quorum
+from lab.simulator.corosync_conf import CorosyncConf
+from lab.simulator.network import Network
+from lab.simulator.world import World
 
-if TYPE_CHECKING:
-    from lab.simulator.corosync.conf import CorosyncConf
-    from lab.simulator.network import Network
-    from lab.simulator.world import World
-
-LOOK_MS = 50
+POLL_MS = 50
 SAME_PID = 1000
 SEQUENCE_STEP = 4
 RESENDS_IN_TOKEN = 4
 MERGE_CHANCE = 0.3
-"""That rings which reach each other find it out at one look."""
-
-
-class Host(Protocol):
-    """The process that Corosync is."""
-
-    alive: bool
-
-    @property
-    def stalled(self) -> bool:
-        """Whether it does not run at the moment."""
-
-
-@dataclass(eq=False)
-class Ring:
-    """One membership, and all that was put in order in it."""
-
-    id: RingId
-    members: list[Corosync]
-    order: list[tuple[Corosync, Sent]] = field(default_factory=list)
-    troubled_at: int | None = None
-    """Since when a member is silent or out of reach."""
-    is_stuck: bool = False
-    """The token has come to where it does not go on."""
-    is_lost: bool = False
-    """It never delivers again."""
-    waits: bool = True
-    """For the consensus about those that are missing: not for one that has said that it leaves."""
-    asked_at: int | None = None
-    """Since when it waits for the quorum device, and takes nothing."""
-
-
-class Corosync:
-    """One run of the program on one node."""
-
-    def __init__(self, totem: Totem, name: str, host: Host) -> None:
-        self.name = name
-        self.node = totem.ids[name]
-        self.host = host
-        self.ring = Ring(RingId(0, self.node), [self])
-        self.delivered = 0
-        """How much of the ring's order."""
-        self.outbox: deque[Sent] = deque()
-        """Taken from the client, and not in order yet: it is sent in whichever ring comes."""
-        self.has_turn = False
-        self.seeks_since: int | None = None
-        self.refuses_until = 0
-        """It says "try again", as when its queues are full."""
-        self.group = Group(totem.world, self.node, self._send)
-        self.votequorum = Votequorum(totem.world, len(totem.ids))
-        self._totem = totem
-
-    @property
-    def runs(self) -> bool:
-        """Whether it takes part at the moment."""
-        return self.host.alive and not self.host.stalled
-
-    def _send(self, sent: Sent) -> bool:
-        ring = self.ring
-        if not self.runs or ring.is_lost or ring.asked_at is not None or self._totem.world.now < self.refuses_until:
-            return False
-        self.outbox.append(sent)
-        self._totem.await_token(self)
-        return True
-
-    def deliver(self, upto: int) -> None:
-        """The ring's order so far."""
-        while self.delivered < upto:
-            sender, sent = self.ring.order[self.delivered]
-            self.delivered += 1
-            self.group.deliver(sender.node, sent)
+"""The probability per poll that two connected rings discover each other."""
 
 
 class Totem:
-    """All Corosyncs of a cluster."""
+    """The ring protocol among all Corosync instances of a cluster."""
 
     def __init__(self, world: World, network: Network, nodes: tuple[str, ...], conf: CorosyncConf) -> None:
         self.world = world
         self.ids = dict(zip(nodes, conf.node_ids, strict=True))
         self.running: dict[str, Corosync] = {}
         self.ghosts_due = 0
-        """So many of the next rings get a member of the group that is not there."""
+        """The number of upcoming rings that get a stale process group member."""
         self.is_hasty = False
-        """Rings are often given up before all their members have told their clients of them."""
+        """Whether rings are often abandoned before all members have notified their clients."""
         self.device = QuorumDevice(world, network, conf)
         self._network = network
         self._conf = conf
         self._sequences = dict.fromkeys(nodes, 0)
-        """On each node's disk."""
-        world.after(LOOK_MS, self._look)
+        """The ring sequence number that each node stores on disk."""
+        world.after(POLL_MS, self._poll)
 
-    def start(self, name: str, host: Host) -> Corosync:
-        """It begins with a ring of its own."""
+    def start(self, name: str, host: CorosyncHost) -> Corosync:
+        """Start a Corosync instance in a single-node ring."""
         corosync = self.running[name] = Corosync(self, name, host)
         self._form([corosync], may_fail=False)
         return corosync
 
     def leave(self, corosync: Corosync) -> None:
-        """It is stopped in good order, and says so to those that it reaches."""
+        """Announce an instance's clean shutdown, so that its ring re-forms without waiting."""
         ring = corosync.ring
         if self._is_whole(ring):
             ring.is_lost, ring.waits = True, False
 
     def lose_ring(self, corosync: Corosync) -> None:
-        """The token is lost although all are there."""
+        """Abandon an instance's ring although no member has failed."""
         corosync.ring.is_lost = True
 
     def _reach(self, one: Corosync, other: Corosync) -> bool:
@@ -142,10 +67,10 @@ class Totem:
             return False
         return not self._network.has_cuts or all(self._reach(one, other) for one in members for other in members)
 
-    # -- the order -------------------------------------------------------------------------------------------------
+    # Message ordering
 
     def await_token(self, sender: Corosync) -> None:
-        """It has something to send."""
+        """Schedule the token's arrival at an instance that has messages to send."""
         if not sender.has_turn and sender.outbox and sender.ring.asked_at is None:
             sender.has_turn = True
             ring, delay = sender.ring, self._delay()
@@ -184,36 +109,36 @@ class Totem:
 
     # -- rings -----------------------------------------------------------------------------------------------------
 
-    def _look(self) -> None:
-        self.world.after(LOOK_MS, self._look)
+    def _poll(self) -> None:
+        self.world.after(POLL_MS, self._poll)
         self.running = {name: each for name, each in self.running.items() if each.host.alive}
         everybody = list(self.running.values())
         rings = list(dict.fromkeys(each.ring for each in everybody))
         for ring in rings:
-            self._look_at(ring)
+            self._poll_ring(ring)
         if len(rings) > 1 or (rings and rings[0].is_lost):
             for corosync in self.world.rng.sample(everybody, len(everybody)):
                 if corosync.runs and corosync.ring in rings:
                     self._seek(corosync, [each for each in everybody if each.runs and each.ring in rings])
-        self.device.look(everybody)
+        self.device.poll(everybody)
         for corosync in everybody:
             if corosync.runs:
                 corosync.group.try_again()
                 if self._conf.last_man_standing and corosync.ring.troubled_at is None:
                     corosync.votequorum.window_may_end(len(corosync.ring.members), self._conf)
 
-    def _look_at(self, ring: Ring) -> None:
+    def _poll_ring(self, ring: Ring) -> None:
         now = self.world.now
         if not self._is_whole(ring):
             ring.troubled_at = now if ring.troubled_at is None else ring.troubled_at
-            ring.is_lost = ring.is_lost or now - ring.troubled_at >= self._conf.token_ms - LOOK_MS
+            ring.is_lost = ring.is_lost or now - ring.troubled_at >= self._conf.token_ms - POLL_MS
             return
         was_troubled, ring.troubled_at, ring.is_stuck = ring.troubled_at is not None or ring.is_stuck, None, False
         if ring.asked_at is not None and (
-            not self.device.hesitates(ring) or now - ring.asked_at >= self._conf.device_ms - 2 * LOOK_MS
+            not self.device.is_undecided(ring) or now - ring.asked_at >= self._conf.device_ms - 2 * POLL_MS
         ):
             ring.asked_at = None
-            count(self._conf, ring, ring.members, self.device.decide(ring))
+            compute_quorum(self._conf, ring, ring.members, self.device.decide(ring))
         for member in ring.members:
             if was_troubled or not self._network.weather.loss:
                 member.deliver(len(ring.order))
@@ -221,11 +146,11 @@ class Totem:
 
     def _seek(self, seeker: Corosync, free: list[Corosync]) -> None:
         ring, now = seeker.ring, self.world.now
-        company = self._company(seeker, free)
+        company = self._connected_set(seeker, free)
         if not ring.is_lost:
             if all(each.ring is ring for each in company) or not self.world.chance(MERGE_CHANCE):
                 return
-            ring.is_lost = ring.troubled_at is not None  # a stranger's word ends the wait for the token
+            ring.is_lost = ring.troubled_at is not None  # A message from another ring ends the wait for the token.
             if ring.is_lost:
                 return
         elif seeker.seeks_since is None:
@@ -233,13 +158,13 @@ class Totem:
         there = {each.name for each in company}
         for each in company:
             missing = each.ring.waits and any(other.name not in there for other in each.ring.members)
-            waited = each.seeks_since is not None and now - each.seeks_since >= self._conf.consensus_ms - 2 * LOOK_MS
+            waited = each.seeks_since is not None and now - each.seeks_since >= self._conf.consensus_ms - 2 * POLL_MS
             if missing and not waited and (each is seeker or not ring.is_lost):
                 return
         self._form(company, may_fail=True)
 
-    def _company(self, seeker: Corosync, free: list[Corosync]) -> list[Corosync]:
-        """As many as all reach each other, those of its own ring first. A ring that works comes whole or not at all."""
+    def _connected_set(self, seeker: Corosync, free: list[Corosync]) -> list[Corosync]:
+        """Return a fully connected set of instances, preferring the seeker's ring. A working ring is never split."""
         company: list[Corosync] = []
         for other in sorted(free, key=lambda each: (each is not seeker, each.ring is not seeker.ring)):
             coming = other.ring.members if self._is_whole(other.ring) else [other]
@@ -265,17 +190,17 @@ class Totem:
         nodes = tuple(each.node for each in members)
         there = {process for each in members for process in each.group.own}
         ghost = self._ghost(nodes) if may_fail else ()
-        if may_fail and self.device.hesitates(ring):
+        if may_fail and self.device.is_undecided(ring):
             ring.asked_at = world.now
             world.reached["rings that waited for the device"] += 1
         else:
-            count(self._conf, ring, told, self.device.decide(ring))
+            compute_quorum(self._conf, ring, told, self.device.decide(ring))
         for each in told:
             each.group.synchronize(ring.id, nodes, {other.node for other in together[each]}, there, ghost)
             self.await_token(each)
 
     def _recover(self, corosync: Corosync, together: list[Corosync]) -> None:
-        """All that one of them has delivered, and beyond that what they sent themselves."""
+        """Deliver the old ring's remaining messages that any instance in `together` has delivered or sent."""
         order = corosync.ring.order
         upto = max(each.delivered for each in together)
         rest = order[corosync.delivered : upto] + [each for each in order[upto:] if each[0] in together]
@@ -287,7 +212,7 @@ class Totem:
             self.world.reached["messages sent in a later ring"] += 1
 
     def _ghost(self, nodes: tuple[int, ...]) -> tuple[Process, ...]:
-        """A node came and went while the ring was formed; its word of its process is taken for new."""
+        """Return a stale group member if one is due, as if its node had joined and left during ring formation."""
         if not self.ghosts_due:
             return ()
         self.ghosts_due -= 1

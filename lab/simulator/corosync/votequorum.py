@@ -1,31 +1,23 @@
-"""Votequorum as votequorum(5) has it, with one vote a node, and a quorum device that prefers the larger ring."""
+"""The votequorum state of one simulated Corosync instance, and its notifications to the client."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from heartbeat.corosync.events import QuorumSaid
 from heartbeat.corosync.messages import RingId
-from heartbeat.corosync.quorum_settings import tie_breakers
-from lab.simulator.third_party import ARBITER
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lab.simulator.corosync.conf import CorosyncConf
-    from lab.simulator.corosync.totem import Corosync, Ring
-    from lab.simulator.network import Network
-    from lab.simulator.world import World
+from lab.simulator.corosync_conf import CorosyncConf
+from lab.simulator.world import World
 
 LAG_MS = (0, 30)
 LONG_LAG_MS = (100, 1500)
-"""How long the thread of its handle takes to pass a word on: mostly, and now and then."""
+"""The usual and the occasional long delay of a quorum notification."""
 WINDOW_MS = 3_000
-"""last_man_standing_window."""
+"""The value of last_man_standing_window."""
 
 
 class Votequorum:
-    """Of one Corosync."""
+    """The quorum state of one Corosync instance."""
 
     def __init__(self, world: World, expected: int) -> None:
         self.expected = expected
@@ -38,12 +30,12 @@ class Votequorum:
         self._said_at = 0
 
     def track(self, give: Callable[[QuorumSaid], None]) -> None:
-        """A client gets the present word, and each later one."""
+        """Subscribe a client to the current quorum state and all later changes."""
         self._give = give
-        self.say(self.word)
+        self.publish(self.word)
 
-    def say(self, word: QuorumSaid) -> None:
-        """In order, on a way of its own."""
+    def publish(self, word: QuorumSaid) -> None:
+        """Notify the client of a quorum state. Notifications are ordered, but independent of group events."""
         world, give = self._world, self._give
         self.word, self._said_at = word, world.now
         if give is not None:
@@ -52,99 +44,6 @@ class Votequorum:
             world.after(self._busy_until - world.now, lambda: give(word))
 
     def window_may_end(self, members: int, conf: CorosyncConf) -> None:
-        """A ring that has kept quorum for a while expects no more than it has."""
+        """Lower the expected votes once a ring has kept quorum for the last man standing window."""
         if self.word.quorate and self._world.now - self._said_at >= WINDOW_MS and members < self.expected:
             self.expected = max(members, 1 if conf.auto_tie_breaker else 2)
-
-
-def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: int) -> None:
-    """The members of a new ring tell each other what they know; those in `told` come to the end of it."""
-    states = [each.votequorum for each in ring.members]
-    quorate_before = [each for each in states if each.word.quorate]
-    nodes = [each.node for each in ring.members]
-    expected = max(len(nodes), *(each.expected for each in quorate_before or states))
-    tie_breaker = max(quorate_before or states, key=lambda each: each.word.ring).tie_breaker
-    is_majority = 2 * (len(nodes) + device_votes) > expected + conf.device_votes
-    wins_tie = conf.auto_tie_breaker and 2 * len(nodes) == expected and tie_breaker in nodes
-    waits = conf.wait_for_all and not quorate_before and len(nodes) < expected
-    quorate = not waits and (is_majority or wins_tie or conf.two_node)
-    if is_majority:
-        tie_breaker = next(iter(tie_breakers(conf.tie_breaker, nodes)), 0)
-    for each in told:
-        state = each.votequorum
-        state.expected, state.tie_breaker = expected, tie_breaker
-        state.say(QuorumSaid(ring.id, quorate, conf.two_node))
-
-
-class QuorumDevice:
-    """Gives its votes to one ring at a time. Who does not reach it keeps them for a while, and so long nobody else
-    gets them."""
-
-    def __init__(self, world: World, network: Network, conf: CorosyncConf) -> None:
-        self._world = world
-        self._network = network
-        self._conf = conf
-        self._holder: Ring | None = None
-        self._reached_at = 0
-        """By a member of that ring."""
-
-    def hesitates(self, ring: Ring) -> bool:
-        """Whether a new ring has no answer yet: it does not reach the device, or that waits for the last holder."""
-        holder = self._holder
-        if not self._conf.device_votes or holder is None or self._world.now - self._reached_at >= self._timeout_ms:
-            return False
-        unheard = [each for each in holder.members if each.ring is holder and not self._reaches(each)]
-        return bool(unheard) or not self._is_reached(ring)
-
-    def decide(self, ring: Ring) -> int:
-        """The votes for a ring that has just been formed."""
-        if not self._conf.device_votes or not self._is_reached(ring) or not self._is_enough(ring):
-            return 0
-        holder = self._holder
-        if holder is not None and holder is not ring:
-            still = [each for each in holder.members if each.ring is holder]
-            if still and self._world.now - self._reached_at < self._timeout_ms:
-                reached = all(self._reaches(each) for each in still)
-                if not reached or (not holder.is_lost and len(holder.members) >= len(ring.members)):
-                    return 0
-            self._recount(holder, 0, successor=ring)
-        self._holder, self._reached_at = ring, self._world.now
-        return self._conf.device_votes
-
-    def look(self, everybody: list[Corosync]) -> None:
-        """The votes may come and go within a ring."""
-        if not self._conf.device_votes:
-            return
-        if (holder := self._holder) is not None:
-            if self._is_reached(holder):
-                self._reached_at = self._world.now
-            elif self._world.now - self._reached_at >= self._timeout_ms:
-                self._holder = None
-                self._recount(holder, 0)
-        for ring in dict.fromkeys(each.ring for each in everybody):
-            is_calm = ring.troubled_at is None and ring.asked_at is None
-            if ring is not self._holder and is_calm and (votes := self.decide(ring)):
-                self._recount(ring, votes)
-
-    @property
-    def _timeout_ms(self) -> int:
-        return self._conf.device_ms * 3 // 4
-
-    def _is_enough(self, ring: Ring) -> bool:
-        return 2 * (len(ring.members) + self._conf.device_votes) > len(self._conf.node_ids) + self._conf.device_votes
-
-    def _is_reached(self, ring: Ring) -> bool:
-        return any(each.ring is ring and self._reaches(each) for each in ring.members)
-
-    def _reaches(self, corosync: Corosync) -> bool:
-        passes = self._network.passes
-        return corosync.runs and passes(corosync.name, ARBITER) and passes(ARBITER, corosync.name)
-
-    def _recount(self, ring: Ring, votes: int, successor: Ring | None = None) -> None:
-        """Members that have moved on to the `successor` ring keep the vote without interruption."""
-        quorate = 2 * (len(ring.members) + votes) > len(self._conf.node_ids) + self._conf.device_votes
-        for each in ring.members:
-            word = each.votequorum.word
-            if word.ring == ring.id and word.quorate != quorate and each.ring is not successor:
-                self._world.reached["changes of quorum within a ring"] += 1
-                each.votequorum.say(QuorumSaid(ring.id, quorate))

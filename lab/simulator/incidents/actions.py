@@ -1,29 +1,25 @@
-"""The faults, requests and decoys of an episode. Each states which causes describe it truthfully."""
+"""The faults, requests and harmless decoy changes of an incident test, each with its acceptable causes."""
 
 from __future__ import annotations
 
+import random
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
 from cib.values.attribute_names import promotion_score_name
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, CleanupResource, ClientRequest, Fence, UpdateAttribute
-from lab.simulator.agents import AgentFault
 from lab.simulator.bundles import BUNDLED, PROMOTABLE
+from lab.simulator.checks.resources import promotion_of
 from lab.simulator.combined import layout
+from lab.simulator.combined.cluster import CombinedCluster
 from lab.simulator.incidents.services import CHECK, CHECKED, service_of
-from lab.simulator.promises.resources import promotion_of
+from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
-
-if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable, Sequence
-
-    from lab.simulator.combined.cluster import CombinedCluster
 
 OF_NODES = ("power_loss", "dc_loss", "partition", "fence", "failed_stop", "standby", "shutdown")
 OF_SERVICES = ("crash", "crash", "crash", "failed_check", "move", "parameter", "switchover")
@@ -33,14 +29,14 @@ Pattern = dict[str, str]
 
 @dataclass(frozen=True, eq=False)
 class Action:
-    """Something that the simulator does to the cluster."""
+    """A fault or request that the simulator applies to the cluster."""
 
     kind: str
     perform: Callable[[], object]
     causes: Sequence[Pattern]
     service: str = ""
     node: str = ""
-    """It may interrupt this service, those on this node, and their dependents. With neither, any service may move."""
+    """The action may interrupt `service`, the services on `node`, and their dependents; or any if both are empty."""
     is_planned: bool = False
     repair: Action | None = None
     changes: str = ""

@@ -1,4 +1,4 @@
-"""What people and scripts type, with a file for the cluster."""
+"""Fuzz targets for command lines, run against a CIB file."""
 
 import io
 import os
@@ -39,7 +39,7 @@ def _call(main, words, standard_input, scratch, document):
 
 def _commands():
     from crmsh.levels.root import LEVEL
-    from tests.property.crmsh.test_lines import examples
+    from tests.property.crmsh.test_random_input import examples
 
     return sorted({line.encode() for line in examples(LEVEL)})
 
@@ -58,14 +58,14 @@ def shell(data, scratch):
         crm.main(["--compgen", "0", f"crm {text(data[: len(data) // 2])}".replace("\0", "")])
         return crm.main(words)
 
-    with patch.object(internal_errors, "tell_unexpected", fail):
+    with patch.object(internal_errors, "report_unexpected", fail):
         _call(main, [], data, scratch, TWO_NODES.encode())
 
 
 def _options():
     yield from seed("tools/lines").splitlines()
     for name in TOOLS:
-        module = import_module(f"crmsh.tools.{'simulation_arguments' if name == 'crm_simulate' else name}")
+        module = import_module(f"crmsh.tools.{'crm_simulate_arguments' if name == 'crm_simulate' else name}")
         for option in getattr(module, "TOOL", SimpleNamespace(options=())).options:
             yield f"{name} {option.names[-1]}{' a' * bool(option.metavar)}".encode()
 

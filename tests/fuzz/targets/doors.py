@@ -1,4 +1,4 @@
-"""Sockets and ports: what comes in, behind TLS where there is that."""
+"""Fuzz targets for data received on sockets, after any TLS decryption."""
 
 import asyncio
 import io
@@ -26,10 +26,10 @@ def _keys():
 @target("nodes: membership", "nodes: sizes", "arbiter: question")
 def datagram(data, scratch):
     """From anybody as it is, and sealed by somebody who has the key; to a node, and to the arbiter."""
-    from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
+    from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
     from heartbeat.messages import Member
     from heartbeat.network.packet_reader import PacketReader
-    from heartbeat.tiebreak.arbiter_daemon import Served
+    from heartbeat.tiebreak.arbiter_daemon import ArbiterServer
 
     sealed = DatagramSealer(_keys(), Member("text", 2), bytes(SALT_BYTES)).seal(data)
     for forged in (data, sealed[: len(data) % 64] + data):
@@ -42,23 +42,23 @@ def datagram(data, scratch):
             reader.read("n2", data)
         )
     (scratch / "arbiter").unlink(missing_ok=True)
-    Served("third", scratch / "arbiter", _keys(), io.StringIO()).answer(sealed, "192.0.2.1")
+    ArbiterServer("third", scratch / "arbiter", _keys(), io.StringIO()).answer(sealed, "192.0.2.1")
 
 
 @target()
 def stream(data, scratch):
     """Frames are the same however they are cut, and nobody gets through the handshake without the key."""
-    from heartbeat.crypto.stream_seal import NONCE_BYTES, HandshakeFailed, StreamHandshake
+    from heartbeat.crypto.stream_auth import NONCE_BYTES, HandshakeFailed, StreamHandshake
     from heartbeat.messages import Member
-    from ipc.frames import FrameReader, FrameTooLarge
+    from ipc.transport.framing import FrameReader, FrameTooLarge
 
     with suppress(FrameTooLarge):
         frames, reader = FrameReader(4096).feed(data), FrameReader(4096)
         assert [each for at in range(0, len(data), 3) for each in reader.feed(data[at : at + 3])] == frames
     handshake = StreamHandshake(_keys(), Member("n1", 1), bytes(NONCE_BYTES), None)
     with suppress(HandshakeFailed):
-        handshake.take_hello(data)
-        handshake.take_proof(data)
+        handshake.receive_hello(data)
+        handshake.verify_proof(data)
         raise AssertionError("it was let in")
 
 
@@ -85,10 +85,10 @@ class _Client:
     """A connection to a daemon's socket by which the same comes twice."""
 
     def __init__(self, data, who):
-        from ipc.credentials import Credentials
+        from ipc.access.peer_credentials import Credentials
 
         self.who, self.peer, self._frames = who, Credentials(1, 1000, 1000), [data, data]
-        self.send = self.take_at_most = self.close = lambda *_: None
+        self.send = self.set_frame_limit = self.close = lambda *_: None
 
     async def receive(self):
         return self._frames.pop() if self._frames else None
@@ -101,23 +101,23 @@ def _never(*given, **named):
 @target("tools: to heartbeat", "daemons: to the supervisor", "daemons: controller to executor")
 def local_sockets(data, scratch):
     """heartbeat.socket and lrmd.socket, for a member of haclient: he is answered, and orders nothing."""
-    from heartbeat.daemon.control import ControlSocket
-    from ipc.directories import NodeDirectories
-    from ipc.permissions import Who
-    from lrmd.agent_queries import ToolQuestions
-    from lrmd.agents import AgentFinder
-    from lrmd.clients import ExecutorClients
+    from heartbeat.daemon.control_socket import ControlSocket
+    from ipc.access.permission_table import ClientCategory
+    from ipc.files.node_directories import NodeDirectories
+    from lrmd.agent_finder import AgentFinder
+    from lrmd.agent_queries import ToolQueries
+    from lrmd.client_connections import ExecutorClients
 
     def begin(run):
         assert run.user is not None
         return lambda: None
 
     async def ask():
-        node = SimpleNamespace(give=_never, take_files=_never, status=dict, note=lambda note: None)
-        await ControlSocket(node).serve(_Client(data, Who.MEMBER))
+        node = SimpleNamespace(queue_event=_never, apply_files=_never, status=dict, note=lambda note: None)
+        await ControlSocket(node).serve(_Client(data, ClientCategory.MEMBER))
         finder = AgentFinder(NodeDirectories.from_environment(), scratch, {})
-        questions = ToolQuestions(finder, begin, lambda run: None, may_change_user=True)
-        await ExecutorClients(_never, _never, questions, lambda note: None).serve(_Client(data, Who.MEMBER))
+        questions = ToolQueries(finder, begin, lambda run: None, may_change_user=True)
+        await ExecutorClients(_never, _never, questions, lambda note: None).serve(_Client(data, ClientCategory.MEMBER))
 
     asyncio.run(ask())
 
@@ -147,7 +147,7 @@ def login(data, scratch):
     """The remote port, behind TLS."""
     from crmd.remote_access import session
     from crmd.remote_access.users import read_users
-    from ipc.frames import encode_frame
+    from ipc.transport.framing import encode_frame
 
     class Outside:
         write = staticmethod(lambda data: None)
@@ -170,11 +170,11 @@ def login(data, scratch):
         raise AssertionError("it was let in")
 
 
-@target("crmd.serving.machine_words:Said")
+@target("crmd.serving.remote_node_validation:RemoteNodeMessage")
 def machine(data, scratch):
     """What a remote node says to a member, and a tool in a bundle to its host."""
-    from crmd.serving.machine_words import decode_from_machine
-    from lrmd.containers.tool_calls import read_request
+    from crmd.serving.remote_node_validation import decode_from_machine
+    from lrmd.containers.cluster_tool_proxy import read_request
 
     for read in (decode_from_machine, read_request):
         with suppress(ValueError):
@@ -191,12 +191,12 @@ def _joining():
 @target("joining: ", made=_joining)
 def joining(data, scratch):
     """From a stranger at the port, who is not let in; and to a new machine, which is as before when it gives up."""
-    from host.joining import connection, joining_node, listener, messages
+    from host.joining import connection, listener, messages, new_node_client
+    from host.joining.config_file_transfer import JoinFiles
     from host.joining.invitation import Invitation
-    from host.joining.node_files import JoinFiles
-    from ipc.directories import NodeDirectories
-    from ipc.frames import encode_frame
-    from manage.ground.failure import Failure
+    from ipc.files.node_directories import NodeDirectories
+    from ipc.transport.framing import encode_frame
+    from manage.common.tool_error import Failure
 
     class Secured(socket.socket):
         def getpeername(self):
@@ -214,18 +214,18 @@ def joining(data, scratch):
     with far, patch.object(gate, "_visit", side_effect=AssertionError("it was let in")):
         gate._receive(near)  # noqa: SLF001
     near, far = line()
-    with far, connection.Host(near) as host:
+    with far, connection.InviterConnection(near) as host:
         try:
             answer = host.receive(messages.Admitted)
-        except (connection.RefusedThere, OSError, ValueError):
+        except (connection.JoinRefused, OSError, ValueError):
             return
     (node / "config" / "ha.cf").write_bytes(b"as before")
     files = JoinFiles(directories)
-    with suppress(Failure), patch("heartbeat.corosync.ring_files.DIRECTORY", node / "corosync"):
+    with suppress(Failure), patch("heartbeat.corosync.config_files.DIRECTORY", node / "corosync"):
         try:
-            files.put([joining_node._own(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
+            files.put([new_node_client._with_local_interfaces(each, {"eth0": "ens3"}) for each in answer.files])  # noqa: SLF001
         finally:
-            files.take_back()
+            files.roll_back()
     assert (node / "config" / "ha.cf").read_bytes() == b"as before"
 
 
@@ -239,24 +239,26 @@ def _questions():
 @target("console.privileged.messages:Question", made=_questions)
 def privileged(data, scratch):
     """What the console's process without rights asks the other one; the token `text` stands for a session of root."""
-    from console.privileged import questions
-    from console.privileged.connections import Connections
-    from console.privileged.logins import People
-    from ipc.directories import NodeDirectories
+    from console.privileged import request_handler
+    from console.privileged.controller_connections import Connections
+    from console.privileged.logins import SessionManager
+    from ipc.files.node_directories import NodeDirectories
 
     fresh(scratch)
     directories = NodeDirectories.from_environment()
     directories.remote.mkdir()
-    people = People(directories.remote)
+    people = SessionManager(directories.remote)
     people.make_key()
-    token = people.enter(people.new_word(now := int(time.time())), now)
+    token = people.enter(people.new_login_code(now := int(time.time())), now)
     data = data.replace(b"\xa5token\xa4text", b"\xa5token" + msgspec.msgpack.encode(token))
 
     async def wrong(*given):
         return False
 
     async def ask():
-        door = questions.SocketQuestions(people, Connections(directories.crmd_socket), directories, lambda note: None)
+        door = request_handler.RequestHandler(
+            people, Connections(directories.crmd_socket), directories, lambda note: None
+        )
         near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with near, far, patch.object(asyncio, "create_task", lambda work: _noted(tasks, work)):
             far.send(data)
@@ -265,7 +267,10 @@ def privileged(data, scratch):
             await asyncio.gather(*tasks)
 
     tasks = []
-    with patch.object(questions, "WRONG_LOGIN_PAUSE_S", 0), patch.object(questions.PasswordCheck, "matches", wrong):
+    with (
+        patch.object(request_handler, "WRONG_LOGIN_PAUSE_S", 0),
+        patch.object(request_handler.PasswordCheck, "matches", wrong),
+    ):
         asyncio.run(ask())
 
 
@@ -277,17 +282,17 @@ def _noted(tasks, work):
 
 @cache
 def _browser(scratch):
-    from console.document_source import FileOrigin
-    from console.page_thread import Engine
-    from console.picture import Watcher
+    from console.cib_source import FileOrigin
+    from console.cluster_snapshot import SnapshotCache
+    from console.page_render_thread import PageThread
     from console.web.application import application
-    from console.web.guard import RequestGuard
-    from console.web.own_login import OwnAuthenticator
+    from console.web.local_login import LocalAuthenticator
+    from console.web.security_middleware import RequestGuard
 
     words = []
-    entrance = OwnAuthenticator(Watcher(FileOrigin(scratch / "console.xml", "now.xml")), "pk", words.append)
+    entrance = LocalAuthenticator(SnapshotCache(FileOrigin(scratch / "console.xml", "now.xml")), "pk", words.append)
     cookie = entrance._enter(words[-1]).partition(";")[0]  # noqa: SLF001
-    return RequestGuard(application(Engine()), ["127.0.0.1:7630"], entrance), cookie, asyncio.new_event_loop()
+    return RequestGuard(application(PageThread()), ["127.0.0.1:7630"], entrance), cookie, asyncio.new_event_loop()
 
 
 @target()
@@ -295,8 +300,8 @@ def console(data, scratch):
     """`METHOD ADDRESS`, headers, an empty line and a body, from somebody who is logged in. None is a fault of ours."""
     from urllib.parse import unquote
 
-    from manage.ground.errors import LanguageError
-    from manage.ground.failure import Failure
+    from manage.common.crm_syntax_errors import LanguageError
+    from manage.common.tool_error import Failure
     from tests.unit.console.clusters import SICK
 
     head, _, body = data.partition(b"\n\n")
@@ -328,5 +333,5 @@ def console(data, scratch):
         except LanguageError as error:
             raise Failure(1, str(error)) from None
 
-    with patch("console.actions.side_process.Apart.run", here):
+    with patch("console.actions.forked_worker.ForkedWorker.run", here):
         loop.run_until_complete(guard(scope, receive, send))

@@ -1,4 +1,4 @@
-"""What is kept on disk, and carried to other machines."""
+"""Fuzz targets for files that are stored on disk or copied between machines."""
 
 import gzip
 import io
@@ -19,21 +19,21 @@ from tests.fuzz.target import NOW, fresh, seed, target
     "disk: the last drill",
 )
 def stored_state(data, scratch):
-    from cib.replication import history
-    from crmd.incidents import files, last_drill
+    from cib.replication import version_history
+    from crmd.incidents import last_drill_result, storage
     from heartbeat.daemon import state_file
-    from heartbeat.tiebreak.arbiter_daemon import read_kept
+    from heartbeat.tiebreak.arbiter_daemon import read_arbiter_state
 
-    for name in (state_file.FILE_NAME, "arbiter", files.ENDED, files.OPEN, files.STARTS, last_drill.FILE):
+    for name in (state_file.FILE_NAME, "arbiter", storage.ENDED, storage.OPEN, storage.STARTS, last_drill_result.FILE):
         (scratch / name).write_bytes(data)
     with suppress(state_file.StateUnreadable):
         state_file.read_state(scratch, 1)
     with suppress(ValueError):
-        read_kept(scratch / "arbiter")
-    with suppress(history.HistoryError):
-        history.decode(data)
-    kept = files.IncidentFiles(scratch)
-    kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill.kept_drill(scratch)
+        read_arbiter_state(scratch / "arbiter")
+    with suppress(version_history.HistoryError):
+        version_history.decode(data)
+    kept = storage.IncidentFiles(scratch)
+    kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill_result.load_drill_result(scratch)
 
 
 @target(
@@ -42,7 +42,7 @@ def stored_state(data, scratch):
 def store(data, scratch):
     """In the place of each file beside a good cib.xml: the store opens with that, or says why not."""
     from cib.disk import journal
-    from cib.disk.start import UnusableError
+    from cib.disk.startup_recovery import UnusableError
     from cib.schema import validate
     from cib.store import Store
     from tests.unit.crmsh.samples import EMPTY
@@ -62,9 +62,9 @@ def store(data, scratch):
 @target("disk: the executor's")
 def run_directory(data, scratch):
     """In the place of each file that an executor has left: the next one begins."""
-    from ipc.directories import NodeDirectories
+    from ipc.files.node_directories import NodeDirectories
     from lrmd.executor import Executor
-    from lrmd.run_directory import RunDirectory
+    from lrmd.saved_state_files import RunDirectory
 
     root = fresh(scratch) / "run" / "lrmd"
     kept = RunDirectory(NodeDirectories.from_environment(), lambda note: None)
@@ -88,7 +88,7 @@ def _backups():
 def backup(data, scratch):
     """As the file itself, packed, and as the list of contents in one."""
     from host.backups import archive
-    from manage.ground.failure import Failure
+    from manage.common.tool_error import Failure
 
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as file:
@@ -120,13 +120,13 @@ def _reports():
 @target(made=_reports)
 def report(data, scratch):
     """As a packed report for `crm history`, and as a compressed file."""
-    from manage.ground.failure import Failure
-    from manage.ground.packing import unpacked
-    from manage.history.source import open_source
+    from manage.common.compression import unpacked
+    from manage.common.tool_error import Failure
+    from manage.history.log_locations import open_source
 
     (path := fresh(scratch) / "report").write_bytes(data)
     with suppress(Failure):
-        open_source(str(path)).give_up()
+        open_source(str(path)).close()
     for name in ("a.gz", "a.bz2", "a.xz"):
         with suppress(Failure):
             unpacked(data, name)

@@ -1,4 +1,4 @@
-"""Files and values that people write."""
+"""Fuzz targets for hand-written configuration files and values."""
 
 from contextlib import suppress
 from zoneinfo import ZoneInfo
@@ -19,8 +19,8 @@ def ha_cf_change(data, scratch):
     """A good file stays good when a node comes and goes, and says what was asked for."""
     from heartbeat.config import ha_cf_editing as editing
     from heartbeat.config.ha_cf import parse_ha_cf
-    from ipc.saved_text import as_utf8
-    from manage.report.masking import Masking
+    from ipc.text.encodings import as_utf8
+    from manage.report.secret_masking import Masking
 
     def read(changed):
         result = parse_ha_cf(changed.encode(errors="surrogateescape"), scratch / "ha.cf", "n1")
@@ -49,8 +49,8 @@ def authkeys(data, scratch):
     from heartbeat.config import authkeys_editing as editing
     from heartbeat.config.authkeys import parse_authkeys
     from heartbeat.config.ha_cf_editing import CannotChange
-    from heartbeat.crypto.seal import derive_seal
-    from ipc.saved_text import as_utf8
+    from heartbeat.crypto.message_auth import derive_seal
+    from ipc.text.encodings import as_utf8
 
     result = parse_authkeys(data, scratch / "authkeys")
     assert result.keys is not None or result.problems
@@ -59,7 +59,7 @@ def authkeys(data, scratch):
         assert seal.open(1, b"head", seal.seal(1, b"head", b"word")) == b"word"
         with suppress(CannotChange):
             data = editing.with_key(as_utf8(data), result.keys, 9, b"5a" * 32)
-            for change in (editing.sealing_with, editing.without_others):
+            for change in (editing.with_active_key, editing.without_others):
                 data = change(data, parse_authkeys(data, scratch / "authkeys").keys, 9)
             assert parse_authkeys(data, scratch / "authkeys").keys.active.secret == b"5a" * 32
 
@@ -69,9 +69,9 @@ def haresources(data, scratch):
     from cib.document import Document
     from cib.operations import apply_requests
     from cib.schema import validate
-    from crmd.classic import to_cib
-    from crmd.classic.haresources import parse_haresources
-    from crmd.classic.primitives import script_finder
+    from crmd.classic_import import to_cib
+    from crmd.classic_import.haresources import parse_haresources
+    from crmd.classic_import.primitives import script_finder
     from tests.unit.crmsh.samples import EMPTY
 
     result = parse_haresources(data, scratch / "haresources", NODES)
@@ -86,36 +86,36 @@ def haresources(data, scratch):
 @target()
 def corosync_conf(data, scratch):
     from heartbeat.config import corosync_conf as conf
-    from host.adopting.corosync_conf import read_corosync_conf
-    from host.backups import ring
+    from host.adoption.corosync_conf import read_corosync_conf
+    from host.backups import corosync_files
     from host.corosync import node_list
-    from manage.ground.failure import Failure
-    from manage.report.masking import Masking
+    from manage.common.tool_error import Failure
+    from manage.report.secret_masking import Masking
 
     said = conf.decoded(data)
     Masking().corosync_conf(said)
     assert conf.encoded(said) == data
     with suppress(conf.BadConf):
-        conf.mark_of(conf.parse(said))
+        conf.config_digest(conf.parse(said))
         assert conf.parse(conf.with_value(said, "totem.token", "4321")).get("totem.token") == "4321"
     with suppress(conf.BadConf):
         names = [each.name for each in node_list.listed(conf.parse(said))]
-        grown = node_list.newer(node_list.with_node(said, "newcomer", {0: "192.0.2.77", 1: "192.0.2.78"}))
+        grown = node_list.with_next_version(node_list.with_node(said, "newcomer", {0: "192.0.2.77", 1: "192.0.2.78"}))
         node_list.votes_needed(conf.parse(grown)), node_list.port_of(conf.parse(grown), 0)
         shrunk = node_list.with_two_node(node_list.without_node(grown, "newcomer"))
         assert [each.name for each in node_list.listed(conf.parse(shrunk))] == names
     with suppress(Failure):
-        ring.read(data)
-        ring.with_moved(data, {"192.0.2.1": "192.0.2.79"})
+        corosync_files.read(data)
+        corosync_files.with_moved(data, {"192.0.2.1": "192.0.2.79"})
     with suppress(Failure):
         read_corosync_conf(said, "corosync.conf", resolve=lambda name: ["192.0.2.1"])
 
 
 def _imported(data, scratch):
+    from manage.common.tool_error import Failure
     from manage.configuration.working_copy import WorkingCopy
-    from manage.ground.failure import Failure
-    from manage.importing.formats import propose
-    from manage.importing.proposal import Source
+    from manage.importers.format_detection import propose
+    from manage.importers.proposal import Source
     from manage.language.parse import parse_line
     from tests.unit.crmsh.samples import EMPTY
 
@@ -146,13 +146,13 @@ def cman(data, scratch):
 @target()
 def language(data, scratch):
     """What is taken in is shown as lines that can be taken in again."""
+    from manage.common.crm_syntax_errors import LanguageError
+    from manage.common.tool_error import Failure, is_invalid_character_error
+    from manage.configuration.load_files import parse_text
     from manage.configuration.load_objects import load_objects
-    from manage.configuration.load_sources import parse_text
     from manage.configuration.show import text_of
     from manage.configuration.verify import verify_cib
     from manage.configuration.working_copy import WorkingCopy
-    from manage.ground.errors import LanguageError
-    from manage.ground.failure import Failure, is_about_characters
     from tests.unit.crmsh.samples import TWO_NODES
 
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
@@ -162,7 +162,7 @@ def language(data, scratch):
     except (Failure, LanguageError):
         return
     except ValueError as error:
-        if is_about_characters(error):  # which shell, tools and console tell as such
+        if is_invalid_character_error(error):  # which shell, tools and console tell as such
             return
         raise
     verify_cib(copy.text.encode())
@@ -172,18 +172,18 @@ def language(data, scratch):
 @target()
 def values(data, scratch):
     """Times of ISO 8601 and of people, durations, scores, lists of hosts, addresses and tokens."""
-    from cib.values import date_forms, dates, scalars
+    from cib.values import date_formats, dates, scalars
     from console.privileged import sessions
-    from host.joining.token import JoinToken, NoToken
-    from manage.history.times import parse_time
-    from ocf.http_page import PageError, read_url
-    from stonith import hosts
+    from host.joining.token import InvalidToken, JoinToken
+    from manage.history.time_formats import parse_time
+    from ocf.lib.http_client import PageError, read_url
+    from stonith import host_mapping
 
     said, zone = text(data), ZoneInfo("Europe/Berlin")
     for read in (
-        lambda: date_forms.written(dates.parse_instant(said, zone, NOW), zone),
-        lambda: date_forms.written(dates.add_duration(NOW, date_forms.parse_duration(said), zone), zone),
-        lambda: date_forms.parse_period(said, zone, NOW),
+        lambda: date_formats.format_instant(dates.parse_instant(said, zone, NOW), zone),
+        lambda: date_formats.format_instant(dates.add_duration(NOW, date_formats.parse_duration(said), zone), zone),
+        lambda: date_formats.parse_period(said, zone, NOW),
         lambda: parse_time(said, NOW, zone),
         lambda: scalars.readable_interval(scalars.parse_interval_ms(said)),
         lambda: scalars.parse_score(said),
@@ -191,8 +191,8 @@ def values(data, scratch):
     ):
         with suppress(scalars.ValueFormatError):
             read()
-    hosts.parse_host_list(said), hosts.parse_host_map(said), hosts.parse_list_output(said)
-    with suppress(NoToken):
+    host_mapping.parse_host_list(said), host_mapping.parse_host_map(said), host_mapping.parse_list_output(said)
+    with suppress(InvalidToken):
         JoinToken.parse(said)
     with suppress(PageError):
         read_url(said)
@@ -216,10 +216,10 @@ def users(data, scratch):
 @target()
 def settings(data, scratch):
     """As crm.conf, as the console's list of other clusters, as a unit of systemd and as the name of a time zone."""
-    from console.privileged.other_clusters import other_clusters
-    from crmsh.caller import preferences
-    from manage.agents.starters import settings_in
-    from pengine.local_zone import local_zone
+    from console.privileged.cluster_list_file import other_clusters
+    from crmsh.invocation import preferences
+    from manage.agents.systemd_dependencies import settings_in
+    from pengine.local_timezone import local_zone
 
     (path := fresh(scratch) / "crm" / "crm.conf").parent.mkdir(0o700)
     path.write_bytes(data)
@@ -230,7 +230,7 @@ def settings(data, scratch):
     except ValueError as error:
         assert str(error).startswith(str(path))  # noqa: PT017
     before, _ = preferences.load()
-    preferences.keep({"skill-level": "operator"})
+    preferences.save_preferences({"skill-level": "operator"})
     assert preferences.load()[0] == {**before, "skill-level": "operator"}
 
 
@@ -238,7 +238,7 @@ def _wizards():
     from manage.wizards import definition
 
     for name in definition.names():
-        slots = definition.slots(definition.load(name))
+        slots = definition.all_parameters(definition.load(name))
         given = (f"{each.name}={value}" for each in slots if (value := each.parameter.example or each.default))
         yield "\n".join((name, *given)).encode()
 
@@ -246,11 +246,11 @@ def _wizards():
 @target(made=_wizards)
 def wizard(data, scratch):
     """Its name, and a line for each value."""
-    from manage.configuration.load_sources import parse_text
-    from manage.ground.failure import Failure
-    from manage.wizards import definition, filling
+    from manage.common.tool_error import Failure
+    from manage.configuration.load_files import parse_text
+    from manage.wizards import arguments, definition
 
     name, *lines = text(data).split("\n")
-    with suppress(definition.UnknownWizard, filling.WizardError, Failure):
-        filled = filling.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
-        filled.preparations(), filled.doubts(), parse_text(filled.lines(), name)
+    with suppress(definition.UnknownWizard, arguments.WizardError, Failure):
+        filled = arguments.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
+        filled.preparations(), filled.warnings(), parse_text(filled.lines(), name)

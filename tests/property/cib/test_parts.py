@@ -1,4 +1,4 @@
-"""What is put together from the parts of a configuration is what the whole of it gives, whatever was changed."""
+"""Incremental validation, digests and serialisation match those of the whole configuration."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from cib.document import Document
 from cib.patches.apply import apply_changes
 from cib.patches.diff import compare
-from cib.replication.parts import ConfigurationParts
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.schema import validate
 from cib.tree.schema_versions import VERSIONS
 from cib.tree.xml import new_element, parse
@@ -25,7 +25,7 @@ def same_as_the_whole(parts: ConfigurationParts) -> None:
 
 @settings(max_examples=100, deadline=None)
 @given(st.sampled_from(VERSIONS), st.integers(0, 2**32))
-def test_a_changed_configuration_is_valid_by_its_parts_exactly_when_it_is_as_a_whole(version: str, seed: int) -> None:
+def test_incremental_validation_matches_full_validation(version: str, seed: int) -> None:
     chance = Random(seed)
     document = Document(valid_document(f"pacemaker-{version}", chance))
     parts = ConfigurationParts(document)
@@ -47,7 +47,7 @@ def test_a_changed_configuration_is_valid_by_its_parts_exactly_when_it_is_as_a_w
 
 @settings(max_examples=60, deadline=None)
 @given(documents(), st.data())
-def test_digest_and_text_follow_every_change_and_its_end(data: bytes, choice: st.DataObject) -> None:
+def test_digest_and_text_stay_current_across_changes(data: bytes, choice: st.DataObject) -> None:
     document = at_version(data, 1)
     parts = ConfigurationParts(document)
     same_as_the_whole(parts)
@@ -62,7 +62,7 @@ def test_digest_and_text_follow_every_change_and_its_end(data: bytes, choice: st
     same_as_the_whole(parts)
 
 
-def test_only_what_changed_is_judged_again() -> None:
+def test_only_changed_parts_are_revalidated() -> None:
     document = Document(valid_document("pacemaker-3.9", Random(1)))
     resources = document.root.find("configuration/resources")
     assert resources is not None
@@ -70,16 +70,16 @@ def test_only_what_changed_is_judged_again() -> None:
         xml = f'<primitive id="r{number}" class="ocf" provider="heartbeat" type="Dummy"/>'
         document.insert(resources, parse(xml.encode()))
     parts = ConfigurationParts(document)
-    everything = parts.unjudged_bytes
+    everything = parts.unvalidated_bytes
     assert everything > 50 * 60
     assert parts.is_valid()
-    assert parts.unjudged_bytes == 0
+    assert parts.unvalidated_bytes == 0
     document.set_attribute(resources[-1], "type", "Stateful")
-    assert 0 < parts.unjudged_bytes < 100
+    assert 0 < parts.unvalidated_bytes < 100
     document.insert(resources[-1], new_element("operations"))
     assert parts.is_valid()
     document.set_attribute(resources[-1], "kind", "Stateful")
     assert not parts.is_valid()
-    assert parts.unjudged_bytes > 0, "a mistake is one until it is gone"
+    assert parts.unvalidated_bytes > 0, "a mistake is one until it is gone"
     document.remove_attribute(resources[-1], "kind")
     assert parts.is_valid()

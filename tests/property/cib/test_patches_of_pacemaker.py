@@ -13,10 +13,10 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cib.document import Document
-from cib.patches.as_crm_diff import PeerComparison
 from cib.patches.diff import compare
-from cib.patches.input import apply_input
+from cib.patches.pacemaker_diff import PacemakerComparison
 from cib.patches.patch import Patch
+from cib.patches.user_supplied import apply_input
 from cib.tree.xml import Element, elements, is_comment, parse
 
 CRM_DIFF = Path("/usr/sbin/crm_diff")
@@ -97,22 +97,20 @@ def written(folder: Path, name: str, data: bytes) -> Path:
 
 @slow_start
 @given(pairs(comments=True))
-def test_pacemaker_applies_what_we_find(tmp_path: Path, documents: tuple[Document, Document]) -> None:
+def test_pacemaker_applies_our_patches(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     source = written(tmp_path, "old.xml", old.to_bytes())
-    for changes in (PeerComparison().changes(old.root, new.root), compare(old.root, new.root)):
+    for changes in (PacemakerComparison().changes(old.root, new.root), compare(old.root, new.root)):
         patch = written(tmp_path, "patch.xml", Patch(changes, digest=new.digest()).to_xml())
         assert Document.from_bytes(peer("-o", source, "-p", patch)).to_bytes() == new.to_bytes()
 
 
 @slow_start
 @given(pairs(comments=False))
-def test_we_apply_what_pacemaker_finds_and_find_it_in_the_same_words(
-    tmp_path: Path, documents: tuple[Document, Document]
-) -> None:
+def test_pacemaker_patches_apply_and_equal_ours(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     data = peer("-o", written(tmp_path, "old.xml", old.to_bytes()), "-n", written(tmp_path, "new.xml", new.to_bytes()))
-    ours = PeerComparison().changes(old.root, new.root)
+    ours = PacemakerComparison().changes(old.root, new.root)
     assert Patch(ours, old.version, new.version) == Patch.from_xml(data)
     apply_input(old, data, with_versions=True)
     assert old.to_bytes() == new.to_bytes()
@@ -144,7 +142,7 @@ def expressible_pairs(draw: st.DrawFn) -> tuple[Document, Document]:
 
 @slow_start
 @given(expressible_pairs())
-def test_we_apply_patches_of_the_older_format(tmp_path: Path, documents: tuple[Document, Document]) -> None:
+def test_legacy_patches_apply(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
     data = peer("-o", written(tmp_path, "old.xml", old.to_bytes()), "-n", written(tmp_path, "new.xml", new.to_bytes()))
     if b'format="1"' not in data:

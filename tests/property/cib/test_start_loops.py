@@ -1,10 +1,10 @@
-"""Loops of starting orders are found exactly where the policy engine can't start all resources."""
+"""An ordering loop is reported exactly when the scheduler cannot start all resources."""
 
 from __future__ import annotations
 
 from random import Random
 
-from cib.checking.start_loops import start_loops
+from cib.checking.ordering_loops import ordering_loops
 from cib.document import Document
 from pengine.graph import RSC_OP, Graph
 from pengine.scheduler import schedule
@@ -71,11 +71,11 @@ def started(graph: Graph) -> int:
     return sum(action.kind == RSC_OP and action.task == "start" for action in actions)
 
 
-def test_loops_are_told_where_the_policy_engine_has_one() -> None:
+def test_reported_loops_match_the_scheduler() -> None:
     def agrees(seed: int) -> int:
         document = configuration(Random(seed))
         sections = [document.section(name) for name in ("resources", "constraints", "tags")]
-        is_told = bool(start_loops(*sections))
+        is_told = bool(ordering_loops(*sections))
         starts = started(schedule(unpack(document), NOW).graph)
         assert is_told == (starts < len(NAMES)), document.to_bytes().decode()
         return is_told

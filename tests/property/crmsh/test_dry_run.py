@@ -12,7 +12,7 @@ import pytest
 from cib.tree.xml import parse_xml, to_canonical
 from crmd.messages import TryWrites
 from crmsh.levels.configure import LEVEL
-from ipc.directories import NodeDirectories
+from ipc.files.node_directories import NodeDirectories
 from manage.language.keywords import USAGES
 from tests.unit.crmsh.staged import NODES, Result, cluster_with, crm, isolate
 
@@ -71,6 +71,7 @@ ARGUMENTS = {
     "explain": "{ID}",
     "refresh": "",
     "load": "{update|push|replace} objects.crm",
+    "apply": "{|--discard-operator-state} objects.crm",
     "import": "n1=keepalived.conf",
     "save": "saved.crm",
     "schema": "{pacemaker-3.7|pacemaker-1.0|unknown}",
@@ -92,7 +93,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     editor = "sed -i s/20s/25s/"
     for name, value in {**environment, "CIB_shadow_dir": str(tmp_path), "EDITOR": editor, "VISUAL": editor}.items():
         monkeypatch.setenv(name, value)
-    monkeypatch.setattr("crmsh.levels.configure_import.unmet", lambda _: ["on n1: there is no eth0"])
+    monkeypatch.setattr("crmsh.levels.configure_import.unmet_requirements", lambda _: ["on n1: there is no eth0"])
     Path("keepalived.conf").write_text(KEEPALIVED)
 
 
@@ -157,9 +158,9 @@ def test_random_configure_commands(seed: int) -> None:
         ("configure primitive x ocf:pacekeeper:Dumy", True, "there is no agent"),
         ("configure primitive x ocf:pacekeeper:IPaddr2", True, "needs the parameter 'ip'"),
         ("configure primitive x ocf:pacekeeper:Dummy faek=1", False, "does not know the parameter"),
-        ("configure; erase; property stonith-enabled=false", True, "stop first"),
+        ("configure; erase; property stonith-enabled=false", True, "stop resources before you remove them"),
         ("configure import n1=keepalived.conf", True, "the nodes are not ready"),
-        ("configure; node n4; node n5", True, "votes change one node at a time"),
+        ("configure; node n4; node n5", True, "only one voting node can be added or removed at a time"),
         ("configure primitive x ocf:pacekeeper:Dummy; resource stop x; configure tag t x", False, ""),
         ("cib new; configure tag t a; cib commit", False, "committed"),
         ("node add n4", True, "is not in the cluster yet"),
@@ -186,13 +187,13 @@ def test_quorum_is_required_unless_forced() -> None:
     cluster = cluster_with(*BASE)
     isolate(cluster, "n1")
     assert "no quorum" in compare(cluster, "resource stop a").err
-    assert "on the disks of 1 node" in compare(cluster, "resource stop a", force=True).err
+    assert "stored on only 1 node" in compare(cluster, "resource stop a", force=True).err
 
 
 def test_requests_that_act_never_reach_the_controller() -> None:
     cluster = cluster_with(*BASE)
     for line in ("node fence n2", "node clearstate n2", "resource refresh a", "resource restart a"):
-        assert "this asks the cluster to act" in crm(cluster, line, dry_run=True, force=True).err
+        assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
 
 
 def test_an_older_controller_gives_a_partial_check_with_a_warning() -> None:

@@ -1,4 +1,4 @@
-"""What is read off the journal of a working copy is what a look at all of it finds."""
+"""Results derived from a working copy's journal equal those of a full scan of the document."""
 
 from contextlib import suppress
 from random import Random
@@ -9,13 +9,13 @@ from bench.generated import SITUATIONS, mixed
 from cib.document import Document
 from cib.patches.diff import compare, compare_by_journal
 from cib.tree.xml import ids_in
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration import working_copy
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.errors import LanguageError
-from manage.status.activity import status_about
-from manage.status.locating import find_views
+from manage.status.queries import partial_status
 from manage.status.reader import read_status
+from manage.status.resource_location import find_views
 from tests.seeds import FULL, first_seed
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -61,7 +61,7 @@ def seeds():
     return range(first, first + SESSIONS)
 
 
-def test_the_index_and_the_changes_are_those_of_the_whole_document():
+def test_incremental_index_and_changes_match_a_full_scan():
     for seed in seeds():
         for copy in played(seed):
             assert compare_by_journal(copy.base, copy.document) == compare(copy.base, copy.cib), seed
@@ -71,7 +71,7 @@ def test_the_index_and_the_changes_are_those_of_the_whole_document():
                 assert copy.index.is_used(name) == (name in ids), seed
 
 
-def test_each_step_is_taken_back_and_taken_again():
+def test_each_step_can_be_undone_and_redone():
     for seed in seeds():
         texts = [WorkingCopy.from_bytes(TWO_NODES.encode()).text]
         for copy in played(seed):
@@ -85,19 +85,19 @@ def test_each_step_is_taken_back_and_taken_again():
         assert copy.names() == [object_id(each) for name in copy.names() for each in copy.find_all(name)], seed
 
 
-def test_what_follows_a_new_object_is_found_around_it(monkeypatch):
+def test_local_search_finds_all_references_to_update_for_a_new_object(monkeypatch):
     def outcomes(seed):
         return [(copy.text, sorted(copy.notices)) for copy in played(seed)]
 
     around = {seed: outcomes(seed) for seed in seeds()}
-    assert any("now is about" in notice for found in around.values() for notice in found[-1][1])
-    monkeypatch.setattr(working_copy, "Around", lambda index, name, members: None)
+    assert any("now refers to" in notice for found in around.values() for notice in found[-1][1])
+    monkeypatch.setattr(working_copy, "ObjectScope", lambda index, name, members: None)
     for seed, found in around.items():
         assert outcomes(seed) == found, seed
 
 
 @pytest.mark.parametrize("situation", SITUATIONS)
-def test_a_resource_is_seen_alike_without_the_histories_of_others(situation):
+def test_resource_status_does_not_depend_on_other_resources_histories(situation):
     def seen(status, name):
         parts = [part for view in find_views(status.resources, name) for part in view.primitives()]
         return [(part.role, part.managed, part.maintenance, [node.name for node in part.nodes]) for part in parts]
@@ -105,4 +105,4 @@ def test_a_resource_is_seen_alike_without_the_histories_of_others(situation):
     document = Document.from_bytes(mixed(3, 20, situation).encode())
     whole = read_status(document)
     for name in [each.get("id") for each in document.root.iter("primitive", "group", "clone")]:
-        assert seen(status_about(document, [name]), name) == seen(whole, name) != [], name
+        assert seen(partial_status(document, [name]), name) == seen(whole, name) != [], name

@@ -1,4 +1,4 @@
-"""A state that followed patches is the state of the patched document, and the same is decided about it."""
+"""Applying patches gives the same scheduler state and transition as parsing the patched CIB."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from cib.document import Document
 from cib.errors import CibError, SchemaError
 from cib.patchset import Modify, Patch, diff
-from pengine.document.state import ClusterState
+from pengine.document.cluster_state import ClusterState
 from pengine.scheduler import schedule
 from pengine.transition.graph_xml import graph_to_xml
 from pengine.unpack import LiveDocument, unpack
@@ -98,7 +98,7 @@ def follow(seed: int) -> int:
                 assert decided(state, now) == decided(fresh, now), where
         patch = edited(document, chance, number)
         try:
-            live.take(patch)
+            live.update(patch)
             taken += 1
         except CibError:
             pass  # odd documents have alike elements, which a path can't tell from each other; nothing has changed then
@@ -108,7 +108,7 @@ def follow(seed: int) -> int:
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_after_any_patches_the_state_and_the_decision_are_those_of_the_patched_document() -> None:
+def test_incremental_state_and_transition_match_a_full_parse() -> None:
     assert try_seeds(follow, SEQUENCES) > SEQUENCES * PATCHES * 0.9
 
 
@@ -123,7 +123,7 @@ def parts(state: ClusterState) -> list[object]:
     return [*fields, *state.nodes, *state.resources, *state.constraints, *children, *histories]
 
 
-def test_what_says_the_same_after_a_patch_is_the_same_object() -> None:
+def test_unchanged_objects_are_reused() -> None:
     compared = 0
     for seed in range(20):
         chance = Random(seed)
@@ -133,7 +133,7 @@ def test_what_says_the_same_after_a_patch_is_the_same_object() -> None:
         before = parts(live.state())
         for number in range(PATCHES):
             patch = edited(document, chance, number)
-            live.take(patch)
+            live.update(patch)
             after = parts(live.state())
             if all(isinstance(change, Modify) for change in patch.changes):
                 # Nothing came or went, so that the same places have the same elements.

@@ -1,4 +1,4 @@
-"""Successive decisions are those about the whole document while remote, guest and bundle nodes come and go."""
+"""Incremental scheduler runs match full runs while remote, guest and bundle nodes join and leave."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ import pytest
 from lxml import etree
 
 from cib.document import Document
-from manage.simulation.status_document import write_changes
+from manage.simulation.status_updates import write_changes
+from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule
-from pengine.simulation.carry_out import simulate
-from pengine.successive import SuccessiveDecisions
+from pengine.simulation.graph_execution import simulate
 from pengine.unpack import LiveDocument, unpack
 from tests.property.pengine.test_successive import move_node, patch_to, told
 from tests.seeds import FULL, try_seeds
@@ -81,7 +81,7 @@ def follow(seed: int) -> int:
     """Compare the decisions about a cluster while it lives; return how often something was left out."""
     chance = Random(seed)
     document = cluster(chance)
-    live, decisions = LiveDocument(Document.from_bytes(document.to_bytes()), as_run=True), SuccessiveDecisions()
+    live, decisions = LiveDocument(Document.from_bytes(document.to_bytes()), as_run=True), IncrementalScheduler()
     taken_out: list[etree._Element] = []
     shorter = 0
     for number in range(STEPS):
@@ -96,12 +96,12 @@ def follow(seed: int) -> int:
             write_changes(after.root, simulate(whole.cluster, whole.graph).changes)
         else:
             disturb(after, chance, taken_out)
-        live.take(patch_to(document, after))
+        live.update(patch_to(document, after))
         document = after
     return shorter
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
-def test_what_rests_beside_remote_nodes_is_left_out_and_the_decision_is_that_about_the_whole() -> None:
+def test_incremental_run_with_remote_nodes_matches_a_full_run() -> None:
     assert try_seeds(follow, CLUSTERS) > CLUSTERS

@@ -1,7 +1,7 @@
-"""Runs the transcripts of the policy engine: a small cluster, what is decided about it and in which order it is done.
+"""Replays the scheduler transcripts, which record the actions for a small cluster and their order.
 
-A transcript is a comment that says what it shows, the cluster (see `clusters`), a line of dashes, and the output. With
-PACEKEEPER_REWRITE=1 in the environment the outputs are written anew; look at the difference before you keep it.
+A transcript has a comment, the cluster (see `clusters`), a line of dashes and the expected output. Set
+PACEKEEPER_REWRITE=1 to regenerate the output, and review the diff before committing it.
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ from pathlib import Path
 
 import pytest
 
-from manage.simulation.summary import summarize, summary_lines
-from manage.simulation.text import event_lines
-from pengine.explain.unmet import unmet_reasons
+from manage.simulation.text_output import event_lines
+from manage.simulation.transition_summary import summarize, summary_lines
+from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
-from pengine.run.working import Cluster
 from pengine.scheduler import decide, score_lines
-from pengine.simulation.carry_out import simulate
+from pengine.simulation.graph_execution import simulate
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element
+from pengine.working_set.cluster_model import Cluster
 from tests.transcripts.pengine.clusters import read
 
 CASES = sorted((Path(__file__).parent / "cases").glob("*.txt"))
@@ -36,7 +36,7 @@ def play(text: str) -> str:
     decide(cluster)
     graph = build_graph(cluster)
     shown = [line for words in given.shown for line in _shown(words, cluster, graph)]
-    unmet = [f"unmet: {reason}" for reason in unmet_reasons(cluster)]
+    unmet = [f"unmet: {reason}" for reason in unrunnable_notices(cluster)]
     summary = [line.strip(" *") for line in summary_lines(summarize(cluster))]
     simulation = simulate(cluster, graph)
     assert simulation.complete, "the graph can't be carried out"
@@ -66,7 +66,7 @@ def _shown(words: list[str], cluster: Cluster, graph: Graph) -> list[str]:
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_the_cluster_is_run_as_the_transcript_says(path: Path) -> None:
+def test_actions_match_the_transcript(path: Path) -> None:
     given, _, expected = path.read_text(encoding="utf-8").partition(LINE)
     output = play(given)
     if os.environ.get("PACEKEEPER_REWRITE") == "1":

@@ -1,4 +1,4 @@
-"""A few replicas, an ordered network between them and disks, all under the test's hand."""
+"""A test cluster of CIB replicas, with an ordered network and disks that the test controls."""
 
 from __future__ import annotations
 
@@ -8,7 +8,14 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica import Replica, ReplicaSettings
 from cib.replica_messages import Outcome, ReplicaMessage
-from cib.replication.apart import ApartWork, Examine, PatchCopy, ReadDocument, TryOut, work_apart
+from cib.replication.background_validation import (
+    BackgroundWork,
+    Examine,
+    PatchCopy,
+    ReadDocument,
+    TryOut,
+    run_background_work,
+)
 from cib.replication.events import (
     Adopt,
     Changed,
@@ -25,12 +32,12 @@ from cib.replication.events import (
     SendTo,
     WriteDone,
 )
-from cib.replication.history import HistoryPoint, choose, start
+from cib.replication.version_history import HistoryPoint, choose, start
 from cib.requests import Request
-from cib.typed.initial import empty_document
-from ipc.note import Note
+from cib.typed_views.empty_cib import empty_document
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
-from ipc.units import Milliseconds
 
 
 class Node:
@@ -42,7 +49,7 @@ class Node:
         self.apart_from = 0 if large else 256 * 1024
         self.try_from = 0 if tries else 64 * 1024
         self.validator = validator
-        self.apart: deque[ApartWork] = deque()
+        self.apart: deque[BackgroundWork] = deque()
         self.apart_is_slow = False
         self.name = name
         self.incarnation = 0
@@ -208,7 +215,7 @@ class Cluster:
         node = self[name]
         if not node.apart:
             return False
-        self.give(name, work_apart(node.apart.popleft(), node.validator))
+        self.give(name, run_background_work(node.apart.popleft(), node.validator))
         return True
 
     def deliver(self, sender: str, receiver: str) -> bool:

@@ -1,4 +1,4 @@
-"""The catalogue tells what the code does: each setting that is read is in it, and the defaults are those in force."""
+"""The option catalogue lists every setting that the code reads, with its actual default."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ import pytest
 import pengine
 from bench.generated import mixed
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS, OPTION_BY_NAME
-from cib.catalogue.in_force import OptionsInForce
-from cib.catalogue.problems import problem
+from cib.catalogue.effective_options import EffectiveOptions
+from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, GROUP_META, META_BY_NAME, RESOURCE_META
-from cib.catalogue.setting import Setting
+from cib.catalogue.value_checks import problem
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.tree.xml import new_element
@@ -29,7 +29,7 @@ NOT_SET_BY_PEOPLE = {"container", "external-ip", "internal"}
 LOST = Document.from_bytes(mixed(3, 20, "lost").replace('value="1000"', 'value="0"').encode())
 
 
-def test_every_meta_attribute_that_a_decision_reads_is_described() -> None:
+def test_every_meta_attribute_that_the_scheduler_reads_is_described() -> None:
     texts = [path.read_text() for path in SOURCES.rglob("*.py")]
     read = {name for text in texts for name in re.findall(r'\bmeta\.get\("([^"]+)"', text)}
     assert "migration-threshold" in read
@@ -86,4 +86,4 @@ def test_a_meta_attribute_that_is_set_to_its_default_changes_nothing(kind: str, 
 @pytest.mark.parametrize("name", ["batch-limit", "migration-limit", "stonith-max-attempts"])
 def test_a_limit_can_be_infinite(name: str) -> None:
     assert problem(OPTION_BY_NAME[name], "INFINITY") == ""
-    assert OptionsInForce({name: "INFINITY"}).integer(name) == 1_000_000
+    assert EffectiveOptions({name: "INFINITY"}).integer(name) == 1_000_000

@@ -1,4 +1,4 @@
-"""Reading, finding, changing and taking back, and what that costs in a large document."""
+"""Parsing, searching, patching and rolling back a CIB document, and their cost in a large CIB."""
 
 import pytest
 
@@ -6,12 +6,12 @@ from cib.document import Document
 from cib.errors import OldDataError, ParseError, PatchError
 from cib.operations import apply_requests
 from cib.patchset import Patch, diff
-from cib.replication.parts import ConfigurationParts
+from cib.replication.configuration_cache import ConfigurationParts
 from cib.status import HistoryResource, OperationRecord, record_operation
 from cib.tree.elements import Tree
 from cib.tree.xml import MAX_DEPTH, Element, new_element, parse, serialise, shell_of, shell_text
-from cib.typed.changes import classify
-from cib.typed.initial import empty_document
+from cib.typed_views.change_events import classify
+from cib.typed_views.empty_cib import empty_document
 
 VERSIONED = b'<cib admin_epoch="0" epoch="3" num_updates="1"><configuration/><status/></cib>'
 
@@ -22,7 +22,7 @@ VERSIONED = b'<cib admin_epoch="0" epoch="3" num_updates="1"><configuration/><st
         (b"", "the file:"),
         (b"<cib>", "the file:1:"),
         (b"<cib>\n<a></b></cib>", "the file:2:8: Opening and ending tag mismatch"),
-        (b"<notes/>", "the file:1:1: the outermost element is <notes>, expected <cib>"),
+        (b"<notes/>", "the file:1:1: the root element is <notes>, expected <cib>"),
         (b'<!DOCTYPE cib SYSTEM "http://example.com/x.dtd"><cib/>', "document type declaration"),
         (b'<!DOCTYPE cib [<!ENTITY a "b">]><cib x="&a;"/>', "document type declaration"),
         (b"<cib>" + b"<a>" * MAX_DEPTH + b"</a>" * MAX_DEPTH + b"</cib>", "nested deeper than 200"),
@@ -30,13 +30,13 @@ VERSIONED = b'<cib admin_epoch="0" epoch="3" num_updates="1"><configuration/><st
         (b"\x00\x01\x02", "the file:"),
     ],
 )
-def test_bad_input_is_refused_with_its_place(data: bytes, message: str) -> None:
+def test_invalid_input_is_rejected_with_its_position(data: bytes, message: str) -> None:
     with pytest.raises(ParseError, match=message):
         Document.from_bytes(data, "the file")
 
 
 def test_a_document_that_is_too_large_is_refused_before_it_is_read() -> None:
-    with pytest.raises(ParseError, match="more than the limit of 10"):
+    with pytest.raises(ParseError, match="exceeds the limit of 10"):
         Document.from_bytes(b"<cib" + b" " * 20, "the file", max_bytes=10)
 
 
@@ -61,7 +61,7 @@ def test_the_digest_is_the_one_that_cibadmin_prints(data: bytes, digest: str) ->
     assert Document.from_bytes(data).digest() == digest
 
 
-def test_who_wrote_when_does_not_count_for_the_digest() -> None:
+def test_digest_ignores_author_and_timestamp() -> None:
     document = Document.from_bytes(VERSIONED)
     before = document.digest()
     document.set_attribute(document.root, "cib-last-written", "today")
@@ -81,20 +81,20 @@ def test_a_patch_for_another_version_is_refused() -> None:
     new = Document.from_bytes(VERSIONED.replace(b'"3"', b'"4"').replace(b"<configuration/>", b"<configuration a='b'/>"))
     newest = Document.from_bytes(VERSIONED.replace(b'"3"', b'"5"'))
     patch = diff(old, new)
-    with pytest.raises(PatchError, match=r"starts from version 0\.4\.1, this document is at 0\.3\.1"):
+    with pytest.raises(PatchError, match=r"requires version 0\.4\.1, but the document is at 0\.3\.1"):
         old.copy().apply(diff(new, newest))
-    with pytest.raises(OldDataError, match=r"this document is already at 0\.5\.1"):
+    with pytest.raises(OldDataError, match=r"the document is already at 0\.5\.1"):
         newest.apply(patch)
     old.apply(patch)
     assert old.to_compact_bytes() == new.to_compact_bytes()
 
 
-def test_a_patch_that_leads_elsewhere_than_it_says_changes_nothing() -> None:
+def test_patch_with_a_mismatched_result_changes_nothing() -> None:
     old = Document.from_bytes(VERSIONED)
     new = Document.from_bytes(VERSIONED.replace(b'"3"', b'"4"').replace(b"<configuration/>", b"<configuration a='b'/>"))
     patch = Patch.from_xml(diff(old, new).to_xml().replace(b'value="b"', b'value="c"').replace(b'a="b"', b'a="c"'))
     before = old.to_compact_bytes()
-    with pytest.raises(PatchError, match="another digest"):
+    with pytest.raises(PatchError, match="does not match the digest"):
         old.apply(patch)
     assert old.to_compact_bytes() == before
 
@@ -133,7 +133,7 @@ def large(resources: int) -> Document:
     return Document.from_bytes(f'<cib epoch="1"><configuration/><status>{states}</status></cib>'.encode())
 
 
-def test_a_status_update_looks_at_nothing_but_what_it_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_update_visits_only_changed_elements(monkeypatch: pytest.MonkeyPatch) -> None:
     """Once each list of children was indexed, no list is gone through again, at the DC, a member or a reader."""
     document, replica = large(2000), large(2000)
     resource = HistoryResource("r1000", "ocf", "heartbeat", "Dummy")

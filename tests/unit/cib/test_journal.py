@@ -1,4 +1,4 @@
-"""The journal beside cib.xml: what a change costs the disk, and what happens where there is no room."""
+"""Preallocation of the CIB journal, and its behaviour on a full disk."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import errno
 import os
 from pathlib import Path
 
-from cib.disk.files import Files
-from cib.disk.journal import JOURNAL, ROOM_BYTES
+from cib.disk.file_operations import Files
+from cib.disk.journal import JOURNAL, PREALLOCATED_BYTES
 from cib.replication.events import Persisted, PersistFailed
 from cib.store import Store
 from tests.unit.cib.test_store import Writer, nothing_wrong
@@ -26,7 +26,7 @@ class FullFiles(Files):
         return super()._create(name)
 
 
-def test_a_change_goes_into_a_file_that_is_long_enough_already(tmp_path: Path) -> None:
+def test_change_is_written_to_preallocated_space(tmp_path: Path) -> None:
     """The disk would have to note a new length as well, which takes it as long again."""
     files = FullFiles(tmp_path)
     store = Store.open(tmp_path, nothing_wrong, files)
@@ -34,7 +34,7 @@ def test_a_change_goes_into_a_file_that_is_long_enough_already(tmp_path: Path) -
     store.perform(writer.change("a"))
     store.perform(writer.change("b"), journal=True)
     length, created = (tmp_path / JOURNAL).stat().st_size, files.created
-    assert length > ROOM_BYTES
+    assert length > PREALLOCATED_BYTES
     for name in "cdef":
         store.perform(writer.change(name), journal=True)
     assert ((tmp_path / JOURNAL).stat().st_size, files.created) == (length, created)
@@ -44,16 +44,16 @@ def test_a_change_goes_into_a_file_that_is_long_enough_already(tmp_path: Path) -
     assert Store.open(tmp_path, nothing_wrong).point == writer.point
 
 
-def test_a_longer_journal_than_there_is_room_for_grows(tmp_path: Path) -> None:
+def test_journal_grows_beyond_its_preallocation(tmp_path: Path) -> None:
     store = Store.open(tmp_path, nothing_wrong)
     writer = Writer(store)
     store.perform(writer.change("a"))
     for number in range(5):
-        store.perform(writer.change(str(number) * (ROOM_BYTES // 2)), journal=True)
+        store.perform(writer.change(str(number) * (PREALLOCATED_BYTES // 2)), journal=True)
     assert Store.open(tmp_path, nothing_wrong).point == writer.point
 
 
-def test_what_the_journal_of_a_full_disk_still_took_is_safe_and_more_is_refused(tmp_path: Path) -> None:
+def test_full_disk_keeps_journalled_changes_and_rejects_new_ones(tmp_path: Path) -> None:
     files = FullFiles(tmp_path)
     store = Store.open(tmp_path, nothing_wrong, files)
     writer = Writer(store)
@@ -65,7 +65,7 @@ def test_what_the_journal_of_a_full_disk_still_took_is_safe_and_more_is_refused(
     assert not store.catch_up()
     assert not store.catch_up()
     [told] = store.take_notes()
-    assert f"{JOURNAL} has what is missing in it: No space left on device" in told.text
+    assert f"No space left on device. The latest changes are safe in {JOURNAL}" in told.text
     assert Store.open(tmp_path, nothing_wrong).point == kept.point
     assert isinstance(store.perform(writer.change("d"), journal=True), PersistFailed)
     files.is_full = False

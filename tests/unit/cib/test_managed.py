@@ -1,9 +1,9 @@
-"""What a node leaves alone, read from the configuration by itself."""
+"""Unmanaged resources are identified from the configuration alone."""
 
 import pytest
 
 from cib.document import Document
-from cib.typed.managed import unmanaged
+from cib.typed_views.unmanaged_resources import unmanaged
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="o">{options}</cluster_property_set></crm_config>
@@ -36,7 +36,7 @@ def pair(name, value):
         ("a", "target-role", "Stopped", ""),
     ],
 )
-def test_what_is_not_managed(where, name, value, expected):
+def test_unmanaged_resources_are_identified(where, name, value, expected):
     parts = dict.fromkeys(("options", "node", "a", "g", "defaults"), "")
     document = Document.from_bytes(CIB.format(**{**parts, where: pair(name, value)}).encode())
     assert unmanaged(document, "n1") == set(expected)

@@ -54,7 +54,7 @@ def test_a_patch_of_crm_diff_leads_to_the_same_document() -> None:
     assert document.to_compact_bytes() == Document.from_bytes(AFTER).to_compact_bytes()
 
 
-def test_ours_moves_as_few_elements_as_possible() -> None:
+def test_diff_moves_as_few_elements_as_possible() -> None:
     patch = diff(Document.from_bytes(BEFORE), Document.from_bytes(AFTER))
     kinds = [type(change) for change in patch.changes]
     assert kinds.count(Move) == 1
@@ -70,18 +70,21 @@ def change(text: str) -> bytes:
     [
         (change('<change operation="burn" path="/cib"/>'), "unknown operation 'burn', expected create, modify, delete"),
         (change('<change operation="modify" path="/cib/status"/>'), "modify of /cib/status has no change-result"),
-        (change('<change operation="create" path="/cib/status" position="0"/>'), "create at /cib/status carries no"),
+        (change('<change operation="create" path="/cib/status" position="0"/>'), "at /cib/status contains no element"),
         (
             change('<change operation="create" path="/cib/status" position="x"><a/></change>'),
-            "position 'x' is no number",
+            "position 'x' is not a number",
         ),
-        (change('<change operation="create" path="/cib/nothing" position="0"><a/></change>'), "create in /cib/nothing"),
+        (
+            change('<change operation="create" path="/cib/nothing" position="0"><a/></change>'),
+            "create an element in /cib/nothing",
+        ),
         (
             change('<change operation="move" path="/cib/nothing" position="0"/>'),
-            "move /cib/nothing, which is not there",
+            "move /cib/nothing: the path does not exist",
         ),
-        (change('<change operation="move" path="/cib" position="0"/>'), "move the whole document"),
-        (change('<change operation="delete" path="/cib"/>'), "delete the whole document"),
+        (change('<change operation="move" path="/cib" position="0"/>'), "move the root element"),
+        (change('<change operation="delete" path="/cib"/>'), "delete the root element"),
         (b'<diff format="2"><version><source epoch="1"/></version></diff>', "source version lacks one of its three"),
         (b"<diff", "the input of patch:1:"),
     ],
@@ -94,7 +97,7 @@ def test_a_bad_patch_is_refused_with_a_reason_and_changes_nothing(data: bytes, m
     assert document.to_compact_bytes() == before
 
 
-def test_deleting_what_is_gone_already_is_no_error() -> None:
+def test_deleting_a_missing_element_succeeds() -> None:
     document = Document.from_bytes(BEFORE)
     document.apply(Patch((Delete("/cib/configuration/resources/primitive[@id='z']"),)))
     assert document.version.num_updates == 2

@@ -1,4 +1,4 @@
-"""POSIX extended expressions: the answers of this machine's own regcomp and regexec, in linear time."""
+"""POSIX extended regular expressions match like the C library's regcomp and regexec, in linear time."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from random import Random
 
 import pytest
 
-from cib.values.posix_pattern import PosixPattern
-from cib.values.posix_syntax import SIZE_MAX, PatternError
+from cib.values.regex_matcher import PosixPattern
+from cib.values.regex_parser import SIZE_MAX, PatternError
 
 GROUPS = 10
 LIBC = ctypes.CDLL(None)
@@ -72,7 +72,7 @@ def ours(pattern: str, text: str) -> bool | str:
         return str(error)
 
 
-def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None:
+def test_random_syntax_is_rejected_as_by_the_c_library() -> None:
     chance = Random(12)
     refused = 0
     for _ in range(20_000):
@@ -81,7 +81,7 @@ def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None
             continue  # the C library takes a bound with a backslash in it, which nobody means
         found, expected = ours(text, "ab1"), real(text, "ab1")
         if isinstance(found, str):
-            assert isinstance(expected, str) or "refers back" in found, (text, found)
+            assert isinstance(expected, str) or "backreference" in found, (text, found)
             refused += 1
         else:
             assert not isinstance(expected, str), (text, expected)
@@ -104,7 +104,7 @@ def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None
         ("(|a)*b", "aab"),
     ],
 )
-def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
+def test_capture_groups_match_the_c_library(pattern: str, text: str) -> None:
     expected = real(pattern, text)
     assert isinstance(expected, tuple)
     found = PosixPattern(pattern).find(text)
@@ -121,15 +121,15 @@ def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
         ("[[:number:]]", "there is no class \\[:number:\\], expected one of alnum"),
         ("[z-a]", "the range z-a ends before it begins"),
         ("[a", "the '\\[' at character 1 is not closed"),
-        ("a{2,1}", "ends before it begins"),
-        ("a{x}", "expected one such as"),
+        ("a{2,1}", "is greater than the maximum"),
+        ("a{x}", "Use a form such as"),
         ("a\\", "ends with a backslash"),
-        ("(a)\\1", "refers back to a group"),
-        ("((a{1,100}){1,100}){1,100}", f"longer than {SIZE_MAX}"),
-        ("(" * 5000, "inside each other"),
+        ("(a)\\1", "backreference"),
+        ("((a{1,100}){1,100}){1,100}", f"expands to more than {SIZE_MAX}"),
+        ("(" * 5000, "nested more than 100 levels"),
     ],
 )
-def test_what_is_no_expression_is_refused_with_the_reason(text: str, reason: str) -> None:
+def test_invalid_pattern_is_rejected_with_a_reason(text: str, reason: str) -> None:
     with pytest.raises(PatternError, match=reason):
         PosixPattern(text)
 
@@ -153,7 +153,7 @@ def test_each_character_of_a_name_is_read_once(pattern: str) -> None:
     assert Counting.looked == 2001
 
 
-def test_what_is_remembered_of_many_names_is_bounded() -> None:
+def test_match_cache_is_bounded() -> None:
     chance = Random(13)
     pattern = PosixPattern("^([ab]{1,20}c?){1,15}$")
     for _ in range(300):
@@ -165,13 +165,13 @@ def test_what_is_remembered_of_many_names_is_bounded() -> None:
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("a" + "+" * 16, "longer than"),
-        ("(" * 16 + "a" + ")+" * 16, "longer than"),
-        ("a" + "?" * 495, "repeated already"),
-        ("a{" + "9" * 5000 + "}", "is no bound"),
+        ("a" + "+" * 16, "expands to more than"),
+        ("(" * 16 + "a" + ")+" * 16, "expands to more than"),
+        ("a" + "?" * 495, "stacked repetition operators"),
+        ("a{" + "9" * 5000 + "}", "is not a valid repetition count"),
     ],
     ids=["loops", "loops in groups", "options", "digits"],
 )
-def test_repetitions_without_a_bound_on_their_cost_are_refused(text, cause):
+def test_excessive_repetition_is_rejected(text, cause):
     with pytest.raises(PatternError, match=cause):
         PosixPattern(text)

@@ -1,4 +1,4 @@
-"""A document does not grow past its limit, and is not looked at whole for each write."""
+"""The CIB size limit is enforced without measuring the whole document on each write."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ import pytest
 from cib.errors import InvalidRequestError
 from cib.replica import Replica, ReplicaSettings
 from cib.replication.events import ClientWrite, Effect, RoleChanged, WriteDone
-from cib.replication.history import start
-from cib.replication.sequencer import COMMIT_TIMER
+from cib.replication.version_history import start
+from cib.replication.write_sequencer import COMMIT_TIMER
 from cib.requests import Request
 from cib.tree import size_limit
 from cib.tree.size_limit import MEASURE_EVERY_MS, SizeLimit, size_of
 from cib.tree.xml import Element, parse_cib
-from cib.typed.initial import empty_document
-from ipc.limits import MIB
+from cib.typed_views.empty_cib import empty_document
+from ipc.size_limits import MIB
+from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from ipc.units import Milliseconds
 
 LIMIT = 16 * MIB
 
@@ -38,26 +38,26 @@ class Measured:
         return size_of(root)
 
 
-def test_results_that_take_the_place_of_others_may_come_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_overwritten_results_never_reach_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     measured, space, small = Measured(monkeypatch), SizeLimit(LIMIT), document(1000)
     for number in range(100_000):
-        space.take(1000, small, Milliseconds(number))
+        space.reserve(1000, small, Milliseconds(number))
     assert 1 < measured.times < 12
 
 
-def test_a_document_that_is_full_is_refused_and_measured_once_in_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_document_rejects_writes_and_is_measured_only_periodically(monkeypatch: pytest.MonkeyPatch) -> None:
     measured, space, large = Measured(monkeypatch), SizeLimit(LIMIT), document(15 * MIB)
-    space.take(MIB // 2, large, Milliseconds(0))
+    space.reserve(MIB // 2, large, Milliseconds(0))
     for number in range(1000):
-        with pytest.raises(InvalidRequestError, match=r"14 MiB with its status; .* the room above 15"):
-            space.take(MIB, large, Milliseconds(number))
+        with pytest.raises(InvalidRequestError, match=r"14 MiB including its status, and the space above 15"):
+            space.reserve(MIB, large, Milliseconds(number))
     assert measured.times == 1
-    space.take(0, large, Milliseconds(1000))  # something is deleted
-    space.take(MIB, document(MIB), Milliseconds(MEASURE_EVERY_MS))
+    space.reserve(0, large, Milliseconds(1000))  # something is deleted
+    space.reserve(MIB, document(MIB), Milliseconds(MEASURE_EVERY_MS))
     assert measured.times == 2
 
 
-def test_the_dc_refuses_tools_and_takes_what_the_cluster_writes() -> None:
+def test_full_cib_rejects_tool_writes_but_accepts_cluster_writes() -> None:
     content = empty_document()
     point = start(content.version, content.configuration_digest())
     replica = Replica(ReplicaSettings("n1", 1, document_max=16_000), content, point)

@@ -1,4 +1,4 @@
-"""What a cluster does that a test has told its controller to be: orders lead to what the policy engine decides."""
+"""Makes the mock controller carry out fencing, cleanup and the scheduler's planned actions."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from crmd.messages import (
     FencingChecked,
     UpdateAttribute,
 )
-from manage.simulation.modifications import OFFLINE, Injections, NodeModified
-from manage.simulation.status_copy import StatusCopy
+from manage.simulation.editable_status import StatusCopy
+from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
 from manage.status.model import NodeView
 from manage.status.reader import read_status
 from stonith.messages import DeviceAnswer
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 def settle(controller: Controller) -> None:
     """Do all that there is to be done."""
     copy = StatusCopy("the cluster", controller.document.encode())
-    if copy.carry_out():
+    if copy.run_transition():
         controller.change(copy.document.decode())
 
 

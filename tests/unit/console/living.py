@@ -1,4 +1,4 @@
-"""A console of a node in one event loop: both its sides, and a controller that says what a test wants."""
+"""Runs both console processes and a mock controller in one event loop."""
 
 from __future__ import annotations
 
@@ -14,23 +14,23 @@ import httpx2
 import msgspec
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, access_for, part_for
+from cib.access.acls import Subject, access_for, restrictions_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
-from console.page_thread import Engine
+from console.page_render_thread import PageThread
 from console.privileged.client import PrivilegedClient
-from console.privileged.connections import Connections
-from console.privileged.logins import People
-from console.privileged.questions import SocketQuestions
+from console.privileged.controller_connections import Connections
+from console.privileged.logins import SessionManager
+from console.privileged.request_handler import RequestHandler
 from console.web.application import application
-from console.web.guard import LoginQuotas, RequestGuard
+from console.web.cluster_subscriptions import Subscriptions
 from console.web.login import NodeAuthenticator
-from console.web.other_consoles import Peers
-from console.web.subjects import Subjects
+from console.web.peer_console_client import Peers
+from console.web.security_middleware import LoginQuotas, RequestGuard
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
-from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident
+from crmd.incidents.storage import NodeIncidents
 from crmd.messages import (
     ActFor,
     ApplyCib,
@@ -56,13 +56,14 @@ from crmd.messages import (
     Subscribe,
     WaitIdle,
 )
-from crmd.serving.outline import outline
+from crmd.serving.cluster_summary import outline
 from crmd.wire import decode_request, encode
-from ipc import exit_codes, unix
-from ipc.directories import NodeDirectories
-from ipc.note import Note
-from manage.ground.failure import Failure
-from manage.status.finding import WELL, Finding
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.transport import unix_sockets
+from manage.common.tool_error import Failure
+from manage.status.health_finding import WELL, Finding
 from pengine.wire import Seen
 from tests.unit.console import deeds
 
@@ -83,29 +84,30 @@ class Controller:
         self.document = document
         self.users: list[str] = []
         self.subscribed = 0
-        self.acting: dict[unix.Connection, str] = {}
+        self.acting: dict[unix_sockets.Connection, str] = {}
         self.writers: list[str] = []
         """Who has changed something, in order."""
         self.former: list[str] = []
         """The documents before that."""
         self.fencings: tuple[FenceRecord, ...] = ()
         self.incidents: list[Incident] = []
+        self.incidents_since = 1
         self.checked = [Finding.of(WELL, f"{check}.ok", f"{check} passed") for check in ("machines", "surroundings")]
         self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
         """What was asked besides, in order."""
-        self._connections: list[unix.Connection] = []
+        self._connections: list[unix_sockets.Connection] = []
         self.state = ClusterState(0, "n1", "n1", "S_IDLE", 1, ("n1", "n2"), True, "votes", True, (0, 5, 2))
 
     async def start(self, directory: Path) -> None:
         """Let tools in."""
-        self._server = await unix.serve(directory / "crmd.socket", self._serve)
+        self._server = await unix_sockets.serve(directory / "crmd.socket", self._serve)
 
     def stop(self) -> None:
         """Let nobody in any more; who is in stays."""
         self._server.close()
 
-    async def _serve(self, connection: unix.Connection) -> None:
+    async def _serve(self, connection: unix_sockets.Connection) -> None:
         """One connection."""
         self._connections.append(connection)
         while (payload := await connection.receive()) is not None:
@@ -143,7 +145,9 @@ class Controller:
                     connection.send(encode(Output(request.id, 0, b"")))
                 case ReadIncidents():
                     told = zlib.compress(
-                        msgspec.json.encode(NodeIncidents(1, self.incidents if request.node == "n2" else []))
+                        msgspec.json.encode(
+                            NodeIncidents(self.incidents_since, self.incidents if request.node == "n2" else [])
+                        )
                     )
                     connection.send(encode(Output(request.id, 0, told)))
                 case FenceHistory():
@@ -164,14 +168,14 @@ class Controller:
         self.change(document.to_bytes().decode())
         return CibApplied(request.id, (0, 6, 0), 2, 2, results)
 
-    def _seen_by(self, connection: unix.Connection, number: int) -> CibContent | Failed:
+    def _seen_by(self, connection: unix_sockets.Connection, number: int) -> CibContent | Failed:
         """What the access lists let a user read of the document."""
         document = Document.from_bytes(self.document.encode()) if self.document else None
         access = access_for(document, Subject(self.acting.get(connection, ""))) if document is not None else None
         if document is None or access is None:
             return CibContent(number, self.document.encode())
         try:
-            return CibContent(number, access.readable(document).to_bytes(), part_for(document, access.subject))
+            return CibContent(number, access.readable(document).to_bytes(), restrictions_for(document, access.subject))
         except CibError as error:
             return Failed(number, error.rc, error.text, error.details)
 
@@ -198,7 +202,9 @@ class Nobody(Peers):
 class House:
     """What a test needs of it."""
 
-    def __init__(self, controller: Controller, people: People, connections: Connections, subjects: Subjects) -> None:
+    def __init__(
+        self, controller: Controller, people: SessionManager, connections: Connections, subjects: Subscriptions
+    ) -> None:
         self.controller, self.people, self.connections, self.subjects = controller, people, connections, subjects
         self.guard: RequestGuard
         self.privileged: PrivilegedClient
@@ -225,13 +231,13 @@ async def house(
     (directory / "users").chmod(0o600)
     controller = Controller(document)
     await controller.start(directory)
-    people, connections = People(directory), Connections(door or directory / "crmd.socket")
+    people, connections = SessionManager(directory), Connections(door or directory / "crmd.socket")
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     notes: list[Note] = []
     places = NodeDirectories(directory, directory, directory, directory)
-    answering = asyncio.create_task(SocketQuestions(people, connections, places, notes.append).answer(ours))
-    privileged, engine = PrivilegedClient(theirs), Engine()
-    subjects = Subjects("n1", privileged, engine, Peers(privileged, port) if port else Nobody(privileged, 0))
+    answering = asyncio.create_task(RequestHandler(people, connections, places, notes.append).answer(ours))
+    privileged, engine = PrivilegedClient(theirs), PageThread()
+    subjects = Subscriptions("n1", privileged, engine, Peers(privileged, port) if port else Nobody(privileged, 0))
     found = House(controller, people, connections, subjects)
     found.guard, found.notes, found.privileged = (
         RequestGuard(application(engine), (), NodeAuthenticator(privileged, subjects), LoginQuotas(requests_per_s)),

@@ -1,4 +1,4 @@
-"""Nodes with a past, each with its console, which ask each other without a network."""
+"""Test nodes with history files, whose consoles query each other without a network."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ from starlette.testclient import TestClient
 from uvicorn import Server
 
 from cib.document import Document
-from console.document_source import Contact, FileOrigin
-from console.page_thread import Engine
-from console.picture import Watcher
-from console.privileged.root_files import NoSuchFile, RootFiles
+from console.cib_source import ConnectionStatus, FileOrigin
+from console.cluster_snapshot import SnapshotCache
+from console.page_render_thread import PageThread
+from console.privileged.root_only_file_access import NoSuchFile, RootFiles
 from console.web.application import application
-from console.web.guard import RequestGuard
-from console.web.other_consoles import UnreachableConsole
+from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext
+from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.backend import Backend, FileBackend
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.cib_backend import Backend, FileBackend
+from manage.common.tool_error import Failure
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import SECRET
 from tests.unit.crmsh.past import BEGAN, PastNode
@@ -71,12 +71,14 @@ class Node(TestClient):
         self._versions = 0
         self._library = RootFiles(NodeDirectories(*[self.directory] * 4))
         origin = FileOrigin(self.cib, name)
-        origin.contact = Contact(name, int(time.time()), False)  # type: ignore[misc, assignment]
-        self._visitor = RequestContext(Watcher(origin), "root", connect=self._connect, read=self._read, ask=self._ask)
-        self.guarded = RequestGuard(application(Engine()), (), self)
+        origin.contact = ConnectionStatus(name, int(time.time()), False)  # type: ignore[misc, assignment]
+        self._visitor = RequestContext(
+            SnapshotCache(origin), "root", connect=self._connect, read=self._read, ask=self._ask
+        )
+        self.guarded = RequestGuard(application(PageThread()), (), self)
         super().__init__(self.guarded, f"http://{HOST}")
 
-    async def let_in(self, request: Request) -> RequestContext | Response:
+    async def authenticate(self, request: Request) -> RequestContext | Response:
         """See `Authenticator`."""
         return self._visitor
 

@@ -1,4 +1,4 @@
-"""A node's console behind a real port, for a real browser: the test goes on beside it."""
+"""Serves a test console on a loopback port for a real browser."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from uvicorn import Server
 
 from cib.document import Document
 from cib.patchset import diff
+from console.web.live_status_feed import UserFeed
 from console.web.server import configuration
-from console.web.user_feed import UserFeed
 from crmd.messages import CibChanged
 from crmd.wire import encode
-from ipc import unix
+from ipc.transport import unix_sockets
 from tests.unit.console.chromium import Window
 from tests.unit.console.living import House, house, user_line
 
@@ -54,7 +54,7 @@ class Served:
         after.set_attribute(after.root, "num_updates", str(before.version.num_updates + 1))
         controller.document = after.to_bytes().decode()
         message = encode(CibChanged(1, diff(before, after).to_xml(), after.version))
-        connections: list[unix.Connection] = vars(controller)["_connections"]
+        connections: list[unix_sockets.Connection] = vars(controller)["_connections"]
         for connection in connections:
             self.do(connection.send, message)
 
@@ -72,7 +72,7 @@ class Served:
 
     def way_in(self) -> str:
         """An address that lets in root, once."""
-        return f"{self.address}/enter/{self.do(self.here.people.new_word, int(time.time()))}"
+        return f"{self.address}/enter/{self.do(self.here.people.new_login_code, int(time.time()))}"
 
 
 def log_in(window: Window, password: str = PASSWORD, user: str = "alice") -> None:

@@ -1,4 +1,4 @@
-"""The screen 'Access': who may do what, what ends a login or a token, and who is told of it."""
+"""The Access page lists permissions and revokes sessions and tokens."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.privileged import session_answers
+from console.privileged import session_requests
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 from tests.unit.console.test_hidden import DOCUMENT
@@ -25,36 +25,36 @@ USERS = user_line("alice", "a") + user_line("bob", "b") + f"alice token {DIGEST}
 
 async def entered(here: House, browser: httpx2.AsyncClient, user: str = "root") -> None:
     if user == "root":
-        await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+        await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
     else:
         await browser.post("/login", data={"user": user, "password": user[0]}, headers=FROM_HERE)
 
 
-def test_it_says_who_gets_in_how_and_who_is_in(tmp_path: Path) -> None:
+def test_users_credentials_and_sessions_are_listed(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL, USERS) as here, here.browser() as browser, here.browser() as other:
             await entered(here, other, "bob")
             await entered(here, browser)
             told = words((await browser.get("/access")).text)
-            assert "Everybody who gets in may do everything: access lists are off" in told
-            assert "bob may do nothing: no list names this user" in told
+            assert "ACLs are disabled: every user has full access" in told
+            assert "bob has no access: no ACL applies to this user" in told
             assert "password, 1 token" in told
-            assert f"{DIGEST[:8]} alice looking only" in told
+            assert f"{DIGEST[:8]} alice read-only" in told
             found = (await browser.get("/api/v1/access")).json()
             assert [each["user"] for each in found["logins"]] == ["root", "bob"]
             assert DIGEST not in str(found)
             told = words((await browser.get("/access/users/bob")).text)
-            assert "What may bob do? bob may do everything, as access lists are off." in told
-            assert "Once access lists are switched on bob may do nothing" in told
+            assert "Permissions of bob bob has full access, because ACLs are disabled." in told
+            assert "Permissions if ACLs are enabled bob has no access" in told
             assert (await browser.get("/access/users/carol")).status_code == 404
 
     asyncio.run(play())
 
 
-def test_who_does_not_manage_access_sees_and_ends_only_what_is_his(
+def test_ordinary_users_see_and_revoke_only_their_own_credentials(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
+    monkeypatch.setattr(session_requests, "HOLDS_S", 0)
 
     async def play() -> None:
         both = limited(READS_ALL).replace("</acls>", '<acl_target id="bob"><role id="r"/></acl_target></acls>')
@@ -67,20 +67,23 @@ def test_who_does_not_manage_access_sees_and_ends_only_what_is_his(
             assert (await alice.get("/access/users/bob")).status_code == 404
             for kind, name in (("session", session), ("session", "x"), ("token", "x")):
                 answer = await alice.post("/api/v1/access/end", json={"kind": kind, "name": name}, headers=FROM_HERE)
-                assert (answer.status_code, "not his own" in answer.json()["title"]) == (403, True)
+                assert (answer.status_code, "requires write access to the ACLs" in answer.json()["title"]) == (
+                    403,
+                    True,
+                )
             assert (await bob.get("/api/v1/health")).status_code == 200
             answer = await bob.post("/api/v1/access/end", json={"kind": "token", "name": DIGEST[:8]}, headers=FROM_HERE)
             assert answer.status_code == 403
             asked = await alice.get("/access/end", params={"kind": "token", "name": DIGEST[:8]})
             assert f"Revoke the token {DIGEST[:8]}?" in asked.text
             answer = await alice.post("/access/end", data={"kind": "token", "name": DIGEST[:8]}, headers=FROM_HERE)
-            assert "The token holds no more" in answer.text
+            assert "The token was revoked" in answer.text
             assert "token" not in (tmp_path / "users").read_text()
 
     asyncio.run(play())
 
 
-def test_a_login_is_ended_by_who_manages_access_and_nodes_that_do_not_know_are_named(tmp_path: Path) -> None:
+def test_revoking_a_session_reports_unreachable_nodes(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL, USERS) as here, here.browser() as browser, here.browser() as bob:
             await entered(here, bob, "bob")
@@ -88,10 +91,12 @@ def test_a_login_is_ended_by_who_manages_access_and_nodes_that_do_not_know_are_n
             logins = (await bob.get("/api/v1/access")).json()["logins"]
             session = next(each["id"] for each in logins if each["user"] == "bob")
             asked = words((await browser.get("/access/end", params={"kind": "session", "name": session})).text)
-            assert "Log out bob? bob has to log in again. Orders that were given go on." in asked
+            assert (
+                "Log out bob? bob will have to log in again. Actions that have already started will continue." in asked
+            )
             assert (await bob.get("/api/v1/health")).status_code == 200
             answer = await browser.post("/access/end", data={"kind": "session", "name": session}, headers=FROM_HERE)
-            assert "It may still hold on n2" in words(answer.text)
+            assert "It may still be valid on n2" in words(answer.text)
             assert (await bob.get("/api/v1/health")).status_code == 401
             assert here.notes[-1].text == "root logged bob out"
             for wrong in ({}, {"kind": "user", "name": "bob"}, {"kind": "token", "name": "1", "x": "y"}):
@@ -100,10 +105,12 @@ def test_a_login_is_ended_by_who_manages_access_and_nodes_that_do_not_know_are_n
     asyncio.run(play())
 
 
-def test_somebody_whose_lists_are_hidden_from_him_is_told_so(tmp_path: Path) -> None:
+def test_hidden_acls_are_reported_as_hidden(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, DOCUMENT, USERS) as here, here.browser() as browser:
             await entered(here, browser, "alice")
-            assert "alice has lists that are not shown here" in words((await browser.get("/access/users/alice")).text)
+            assert "alice has ACLs that are not visible to you" in words(
+                (await browser.get("/access/users/alice")).text
+            )
 
     asyncio.run(play())

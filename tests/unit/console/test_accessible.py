@@ -1,21 +1,23 @@
-"""Each page can be used by everybody: axe-core finds nothing, it fits on a phone, and a finger hits what it means."""
+"""Pages pass axe-core, fit a phone and have large enough touch targets."""
 
 from __future__ import annotations
 
 import json
+import time
 from importlib.resources import files
 
 import pytest
 
 from tests.unit.console.chromium import DESK, PHONE, Chromium, Window
 from tests.unit.console.clusters import LOST, SICK
+from tests.unit.console.example_shop import month_of_incidents
 from tests.unit.console.served import Served
 
 PAGES = (
     "/", "/resources", "/resources/web", "/nodes", "/nodes/n2", "/act?action=resource.stop&name=web", "/fencing",
     "/history", "/drafts", "/what-if", "/access", "/patching/n1", "/act?action=node.fence&name=n1",
     "/act?action=resource.stop", "/act?action=resource.move&name=web", "/what-if?step=node+n1+lost", "/constraints",
-    "/drill",
+    "/drill", "/graph",
     "/history/incidents", "/clusters",
 )  # fmt: skip
 SMALL = """[...document.querySelectorAll('button, .button, select, input, summary, nav a, .more a')].filter((each) => {
@@ -50,14 +52,15 @@ def barriers(window: Window, address: str, page: str, width: int) -> list[str]:
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(PHONE, "light"), (DESK, "dark")])
-def test_nobody_is_left_out(console: Served, browser: Chromium, width: int, scheme: str) -> None:
+def test_pages_are_accessible(console: Served, browser: Chromium, width: int, scheme: str) -> None:
     window = browser.window(width)
     window.do("Page.setBypassCSP", enabled=True)
     window.do("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
     console.change(SICK if width == PHONE else LOST)
+    incidents = console.here.controller.incidents = month_of_incidents(int(time.time()) * 1000)
     console.let_in(window)
     found = {}
-    for page in PAGES:
+    for page in (*PAGES, f"/history/incidents/{incidents[0].began}"):
         found[page] = barriers(window, console.address, page, width)
     window.close()
     assert {page: told for page, told in found.items() if told} == {}

@@ -1,4 +1,4 @@
-"""Doing something from a page: what it leads to is shown first, agreed to, done once, and can be taken back."""
+"""Console actions are previewed, confirmed, run once and can be undone."""
 
 from __future__ import annotations
 
@@ -44,26 +44,26 @@ class Person:
         return words(self.page)
 
 
-def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
+def test_stop_and_undo(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL)
     person.opens("/resources/web")
     told = person.opens(person.link("Stop"))
-    assert told.startswith("Stop web? This interrupts what runs web is stopped on n1 job is stopped on n2")
-    assert "In a shell crm resource stop web" in told
+    assert told.startswith("Stop web? This will interrupt running resources web is stopped on n1 job is stopped on n2")
+    assert "Command line crm resource stop web" in told
     assert person.path.read_text() == WELL
     assert person.agrees().startswith("Done: Stop web")
-    assert "is to stop" in person.browser.get("/resources/web").text
-    told = person.opens(person.link("Take it back"))
-    assert told.startswith("Take back: Stop web? Nothing that runs is interrupted.")
-    assert person.agrees().startswith("Done: Take back: Stop web")
+    assert "stop requested" in person.browser.get("/resources/web").text
+    told = person.opens(person.link("Undo"))
+    assert told.startswith("Undo: Stop web? No running resources will be interrupted.")
+    assert person.agrees().startswith("Done: Undo: Stop web")
     assert "target-role" not in person.path.read_text()
-    assert "Nothing is wrong now" in person.opens("/")
+    assert "No critical problems" in person.opens("/")
 
 
-def test_a_finding_has_the_button_that_mends_it(tmp_path: Path) -> None:
+def test_a_finding_offers_its_remedy_as_a_button(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", SICK)
-    assert "Fix the cause, then clear the failure. Try web again" in person.opens("/")
-    told = person.opens(person.link("Try web again"))
+    assert "Fix the cause, then clear the failure. Clean up web" in person.opens("/")
+    told = person.opens(person.link("Clean up web"))
     assert "The cluster will then start web on n2" in told
     person.agrees()
     assert "fail-count" not in person.path.read_text()
@@ -73,26 +73,28 @@ def test_a_move_takes_two_clicks_and_offers_the_other_nodes(tmp_path: Path) -> N
     person = Person(tmp_path / "cib.xml", WELL)
     person.opens("/")
     told = person.opens(person.link("Move"))
-    assert told.startswith("Move web? This interrupts what runs web is down while it moves from n1 to n2")
-    assert "Or move it to n2 In a shell" in told
+    assert told.startswith("Move web? This will interrupt running resources web is down while it moves from n1 to n2")
+    assert "Or move it to n2 Command line" in told
     told = person.opens(person.link("n2"))
-    assert told.startswith("Move web to n2? This interrupts what runs web is down while it moves from n1 to n2")
+    assert told.startswith(
+        "Move web to n2? This will interrupt running resources web is down while it moves from n1 to n2"
+    )
     assert "crm resource clear web" in person.agrees()
 
 
-def test_who_was_shown_less_is_asked_again(tmp_path: Path) -> None:
+def test_new_interruptions_require_a_new_confirmation(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL.replace('first="web" then="job"', 'first="power" then="job"'))
     assert "job is stopped" not in person.opens("/act?action=resource.stop&name=web")
     shown = person.page
     person.path.write_text(WELL)
-    assert "More would be interrupted now than you were shown." in person.agrees()
+    assert "It would now interrupt more resources than the previous preview showed." in person.agrees()
     assert person.path.read_text() == WELL
     assert person.agrees().startswith("Done")
     person.page = shown
     assert person.agrees()  # asks again, since it is not what was done
 
 
-def test_pressing_twice_does_it_once(tmp_path: Path) -> None:
+def test_a_repeated_confirmation_runs_once(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     order = {"action": "node.standby", "name": "n1"}
     shown = browser.post("/api/v1/previews", json=order, headers=HERE).json()
@@ -112,18 +114,18 @@ def test_pressing_twice_does_it_once(tmp_path: Path) -> None:
         ({"action": "resource.stop", "name": "wbe"}, 404, "did you mean 'web'?"),
         ({"action": "node.standby", "name": "n9"}, 404, "n9"),
         ({"action": "resource.restart", "name": "web"}, 422, "needs a running cluster"),
-        ({"action": "resource.move", "name": "web", "node": "n1"}, 422, "runs on n1 already"),
+        ({"action": "resource.move", "name": "web", "node": "n1"}, 422, "is already running on n1"),
         ({"name": "web"}, 400, "action"),
     ],
 )
-def test_what_cannot_be_done_is_refused_with_its_reason(
+def test_invalid_actions_are_rejected_with_a_reason(
     tmp_path: Path, order: dict[str, str], status: int, says: str
 ) -> None:
     answer = Browser(tmp_path / "cib.xml", WELL).post("/api/v1/previews", json=order, headers=HERE)
     assert (answer.status_code, says in answer.json()["title"]) == (status, True), answer.text
 
 
-def test_nobody_agrees_for_somebody_else(tmp_path: Path) -> None:
+def test_forged_and_foreign_confirmations_are_rejected(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     shown = browser.post("/api/v1/previews", json={"action": "cluster.maintenance"}, headers=HERE).json()
     assert browser.post("/act", data={"expect": shown["expect"]}).status_code == 403  # no page of ours
@@ -134,15 +136,15 @@ def test_nobody_agrees_for_somebody_else(tmp_path: Path) -> None:
     assert (tmp_path / "cib.xml").read_text() == WELL
 
 
-def test_what_may_not_be_written_has_no_buttons(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_file_has_no_buttons(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("os.access", lambda path, mode: False)
     person = Person(tmp_path / "cib.xml", SICK)
-    assert "cib.xml may not be written" in unescape(person.browser.get("/").text)
+    assert "cib.xml is not writable" in unescape(person.browser.get("/").text)
     assert 'href="/act' not in person.browser.get("/").text + person.browser.get("/resources/web").text
     assert person.browser.get("/act?action=resource.stop&name=web").status_code == 403
 
 
-def test_secrets_are_masked_in_what_changes(tmp_path: Path) -> None:
+def test_secrets_are_masked_in_the_preview_diff(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     shown = browser.post("/api/v1/previews", json={"action": "resource.stop", "name": "power"}, headers=HERE)
     assert "target-role=Stopped" in shown.text

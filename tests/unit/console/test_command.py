@@ -44,13 +44,13 @@ def test_files_shadow_copies_and_reports_are_served(tmp_path: Path) -> None:
     node = PastNode(tmp_path / "report/n1/ha-log.txt", tmp_path / "report/n1/pengine", "n1")
     node.decided(5, HEALTHY)
     node.decided(9, SICK)
-    for name, says in (("shadow:trial", "No problem was found"), ("report", "web runs nowhere")):
+    for name, says in (("shadow:trial", "No problem was found"), ("report", "web is not running")):
         with console(name, tmp_path) as address:
             assert address.startswith("http://127.0.0.1:")
             assert says in first_page(address)
 
 
-def test_what_is_no_document_is_refused_at_once(tmp_path: Path) -> None:
+def test_an_invalid_source_is_rejected_at_startup(tmp_path: Path) -> None:
     (tmp_path / "notes.txt").write_text("buy milk")
     for name, says in (("notes.txt", "notes.txt"), ("gone.xml", "there is no file or report gone.xml")):
         done = subprocess.run(

@@ -1,4 +1,4 @@
-"""Forms lose nothing: what is opened and saved as it is stays as it is, in the configurations of many clusters."""
+"""Saving an unchanged form preserves the object, across many real configurations."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ import pytest
 
 from cib.tree.xml import to_canonical
 from console.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
-from console.drafts.forms import thing_of
+from console.drafts.forms import parse_element
 from manage.agents.metadata import read_metadata
 from manage.configuration.load_objects import replace_objects
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import AgentSpec
 from manage.language.parse import parse_line
+from manage.language.parsed_objects import AgentSpec
 from tests.unit.crmsh.samples import TWO_NODES
 
 CASES = sorted((Path(__file__).parents[2] / "differential" / "cases").glob("*.xml"))
@@ -27,11 +27,11 @@ def known(agent: AgentSpec):
 
 
 @pytest.mark.parametrize("path", CASES, ids=lambda path: path.stem)
-def test_what_is_saved_as_it_was_shown_stays(path: Path) -> None:
+def test_saving_an_unchanged_form_changes_nothing(path: Path) -> None:
     copy = WorkingCopy.from_bytes(path.read_bytes())
     before = to_canonical(copy.cib)
     for element in copy.objects():
-        there = OpenedObject(element, thing_of(element))
+        there = OpenedObject(element, parse_element(element))
         parts = form(copy, there, known)
         for view in VIEWS if parts else VIEWS[1:]:
             given = {field.name: field.value for part in parts for field in (*part.fields, *part.more)}

@@ -1,4 +1,4 @@
-"""Drafts that a real node applies, for users whose access lists differ."""
+"""A real node enforces ACLs when it applies a draft."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.actions.controller_check import NOT_CHECKED
+from console.actions.preview_validation import NOT_CHECKED
 from tests.unit.console.browsing import looks_again
 from tests.unit.console.drafting import Forms
 from tests.unit.console.living import HOST, house, user_line
@@ -34,11 +34,11 @@ async def presses(browser: httpx2.AsyncClient, page: str, button: str, **typed: 
 async def changes(browser: httpx2.AsyncClient, address: str, **typed: str) -> str:
     """Fill in a form and apply what it makes; what came of it."""
     page = (await browser.get(f"/drafts/new?{address}")).text
-    draft = (await presses(browser, page, "See what it leads to", **typed)).text
+    draft = (await presses(browser, page, "Preview", **typed)).text
     return words((await presses(browser, draft, "Apply")).text)
 
 
-def test_who_applies_a_draft_can_do_no_more_than_his_list_says(tmp_path: Path) -> None:
+def test_applying_a_draft_respects_the_acl(tmp_path: Path) -> None:
     node = Node(tmp_path / "node")
 
     async def play() -> None:
@@ -48,16 +48,16 @@ def test_who_applies_a_draft_can_do_no_more_than_his_list_says(tmp_path: Path) -
             here.browser() as root,
             here.browser() as bob,
         ):
-            await root.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await root.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             await bob.post("/login", data={"user": "bob", "password": "b", "to": "/"}, headers=FROM_HERE)
             told = await changes(bob, "object=web_site", meta__priority="7")
             assert told.startswith("Done: Apply the draft of web_site"), told
             form = (await bob.get("/drafts/new?kind=property")).text
-            preview = await presses(bob, form, "See what it leads to", **{"property.cluster-name": "his"})
+            preview = await presses(bob, form, "Preview", **{"property.cluster-name": "his"})
             if NOT_CHECKED in words(preview.text):  # on a slow machine, only the order itself is rejected
                 preview = await presses(bob, preview.text, "Apply")
             told = words(preview.text)
-            assert "access lists do not let user bob create" in told
+            assert "ACLs do not allow user bob to create" in told
             draft = (await bob.get("/drafts")).text.partition('data-draft="')[2].partition('"')[0]
             assert (await root.get(f"/drafts/{draft}")).status_code == 404
             assert (await root.get(f"/api/v1/drafts/{draft}/changes")).status_code == 404

@@ -1,4 +1,4 @@
-"""What an access list hides from a user is nowhere in the console: no page, search, error or event has its name."""
+"""No page, search, error or event reveals the name of an object that an ACL hides."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import httpx2
 import pytest
 
 from console.privileged.messages import LoggedIn
-from console.web.stream import events_of
+from console.web.event_stream import events_of
 from tests.unit.console.clusters import SECRET, SICK
 from tests.unit.console.living import HOST, house, user_line
 
@@ -50,7 +50,7 @@ async def told(browser: httpx2.AsyncClient) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("user", ["alice", "hacluster"])
-def test_what_is_hidden_from_a_user_is_named_nowhere(tmp_path: Path, user: str) -> None:
+def test_hidden_names_never_appear(tmp_path: Path, user: str) -> None:
     async def play() -> None:
         async with house(tmp_path, DOCUMENT, user_line(user, "a")) as here, here.browser() as browser:
             await browser.post("/login", data={"user": user, "password": "a"}, headers=FROM_HERE)
@@ -58,7 +58,7 @@ def test_what_is_hidden_from_a_user_is_named_nowhere(tmp_path: Path, user: str) 
             order = {"action": "resource.stop", "name": "zxq71"}
             found["preview"] = (await browser.post("/api/v1/previews", json=order, headers=FROM_HERE)).text
             token = here.people.log_in(user, int(time.time()))
-            visitor = await here.subjects.visitor(LoggedIn(0, user), token, "127.0.0.1")
+            visitor = await here.subjects.request_context(LoggedIn(0, user), token, "127.0.0.1")
             assert visitor.sight is not None
             stream = events_of(visitor.sight, "", visitor.still_holds)
             found["stream"] = (await anext(stream)).decode()

@@ -1,4 +1,4 @@
-"""What became of orders is known after the process that took them was started anew."""
+"""Job records survive a restart of the web process."""
 
 from __future__ import annotations
 
@@ -6,16 +6,16 @@ import os
 
 import pytest
 
-from console.actions.jobs import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
-from console.actions.kinds import Order
-from manage.ground.failure import Failure
+from console.actions.definitions import Order
+from console.actions.job_records import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
+from manage.common.tool_error import Failure
 
 
 def job(name: str) -> Job:
     return Job(name, "alice", Order("resource.stop", "web"), "Stop web", "crm resource stop web", 1)
 
 
-def test_they_outlive_the_process_with_what_takes_them_back() -> None:
+def test_jobs_and_undo_data_survive_a_restart() -> None:
     memory = os.memfd_create("jobs")
     jobs, done, working = Jobs(memory), job("a"), job("b")
     jobs.add(done)
@@ -25,15 +25,15 @@ def test_they_outlive_the_process_with_what_takes_them_back() -> None:
     later = Jobs(memory)
     assert later.job("a", "alice") == done
     assert later.change("a", "alice") == Change(b"before", b"after")
-    assert (later.job("b", "alice").state, "started anew" in later.job("b", "alice").told[-1]) == (FAILED, True)
-    with pytest.raises(Failure, match="there is no order 'a'"):
+    assert (later.job("b", "alice").state, "console restarted" in later.job("b", "alice").told[-1]) == (FAILED, True)
+    with pytest.raises(Failure, match="there is no job 'a'"):
         later.job("a", "bob")
     os.pwrite(memory, b"\xc1", 0)
     assert "a" not in Jobs(memory)
     os.close(memory)
 
 
-def test_the_oldest_are_forgotten() -> None:
+def test_the_oldest_jobs_are_dropped() -> None:
     jobs = Jobs()
     for number in range(JOBS_MAX + 1):
         jobs.add(job(str(number)))

@@ -1,4 +1,4 @@
-"""What is done at night can be done without a mouse, and typing is not interrupted by what the cluster does."""
+"""Manual fencing confirmation works by keyboard and survives live updates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.unit.console.living import house
 
 
 @pytest.mark.skipif(chromium.PROGRAM is None, reason="there is no chromium (Debian: apt-get install chromium)")
-def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
+def test_a_node_is_confirmed_as_off_by_keyboard(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, LOST) as here:
             listener = socket.create_server(("127.0.0.1", 0))
@@ -26,14 +26,14 @@ def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
             serving = asyncio.create_task(server.serve([listener]))
             host = f"http://localhost:{listener.getsockname()[1]}"
             loop = asyncio.get_running_loop()
-            word = here.people.new_word(int(time.time()))
+            word = here.people.new_login_code(int(time.time()))
 
             def sit() -> None:
                 with chromium.window(tmp_path / "home") as window:
                     window.open(f"{host}/enter/{word}")
-                    window.wait_for("n2 does not answer")
+                    window.wait_for("n2 is not responding")
                     window.open(f"{host}/fencing")
-                    window.wait_for("Is n2 certainly off?")
+                    window.wait_for("Manual fencing confirmation")
                     before = window.tell("document.querySelector('[name=expect]').value")
                     window.go_to("confirm")
                     window.type("n")
@@ -43,7 +43,7 @@ def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
                     assert window.tell("document.querySelector('[name=expect]').value") != before
                     window.type("2")
                     window.press("Enter")
-                    window.wait_for("Done: n2 is off")
+                    window.wait_for("Done: Confirm that n2 is powered off")
                     assert window.complaints == []
 
             await asyncio.to_thread(sit)

@@ -1,4 +1,4 @@
-"""What one address, one login and one request may cost the node."""
+"""Limits per address, session and request."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ import pytest
 from uvicorn import Server
 from uvicorn.server import ServerState
 
-from console.web import connection_limits, guard, listener
+from console.web import connection_limits, listener, security_middleware
 from console.web.connection_limits import ConnectionLimits
-from console.web.guard import LoginQuotas, TooMuch
-from console.web.listener import let_callers_in
-from console.web.server import HEAD_S, PatientProtocol, configuration
+from console.web.listener import accept_connections
+from console.web.security_middleware import LoginQuotas, QuotaExceeded
+from console.web.server import HEAD_S, HeaderTimeoutProtocol, configuration
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import HEALTHY
 from tests.unit.console.living import HOST, House, house, user_line
@@ -29,23 +29,23 @@ FROM_HERE = {"origin": HOST}
 SIGN_IN = {"user": "alice", "password": "open sesame"}
 
 
-def test_strangers_of_one_address_have_few_connections_and_a_login_makes_room() -> None:
+def test_unauthenticated_connections_are_limited_per_address() -> None:
     counted = ConnectionLimits(["10.0.0.9"])
-    strangers = [counted.comes("10.0.0.1") for _ in range(connection_limits.STRANGERS_OF_ONE_MAX + 1)]
-    assert [one is None for one in strangers] == [False] * connection_limits.STRANGERS_OF_ONE_MAX + [True]
-    assert counted.comes("10.0.0.2") is not None
+    strangers = [counted.admit("10.0.0.1") for _ in range(connection_limits.UNAUTHENTICATED_PER_ADDRESS_MAX + 1)]
+    assert [one is None for one in strangers] == [False] * connection_limits.UNAUTHENTICATED_PER_ADDRESS_MAX + [True]
+    assert counted.admit("10.0.0.2") is not None
     assert strangers[0] is not None
     for _ in range(2):
-        strangers[0].is_known()
-    strangers[-1] = counted.comes("10.0.0.1")
+        strangers[0].mark_authenticated()
+    strangers[-1] = counted.admit("10.0.0.1")
     assert strangers[-1] is not None
-    assert counted.comes("10.0.0.1") is None
-    behind = [counted.comes("10.0.0.9") for _ in range(connection_limits.CONNECTIONS_MAX)]
-    assert behind.count(None) == connection_limits.STRANGERS_OF_ONE_MAX + 2
+    assert counted.admit("10.0.0.1") is None
+    behind = [counted.admit("10.0.0.9") for _ in range(connection_limits.CONNECTIONS_MAX)]
+    assert behind.count(None) == connection_limits.UNAUTHENTICATED_PER_ADDRESS_MAX + 2
     for one in (*strangers, *strangers):
         if one is not None:
-            one.leaves()
-    assert counted.comes("10.0.0.1") is not None
+            one.release()
+    assert counted.admit("10.0.0.1") is not None
 
 
 class Clock:
@@ -56,44 +56,44 @@ class Clock:
         return self.now
 
 
-def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned() -> None:
+def test_requests_are_rate_limited_per_session() -> None:
     async def play() -> None:
         clock = Clock()
         counted = LoginQuotas(clock=clock)
 
         async def ask(login: str) -> None:
-            async with counted.one(login, "/"):
+            async with counted.reserve(login, "/"):
                 pass
 
-        for _ in range(guard.REQUESTS_PER_S):
+        for _ in range(security_middleware.REQUESTS_PER_S):
             await ask("a")
-        with pytest.raises(TooMuch):
+        with pytest.raises(QuotaExceeded):
             await ask("a")
         await ask("b")
-        clock.now += 1 / guard.REQUESTS_PER_S
+        clock.now += 1 / security_middleware.REQUESTS_PER_S
         await ask("a")
-        with pytest.raises(TooMuch):
+        with pytest.raises(QuotaExceeded):
             await ask("a")
 
     asyncio.run(play())
 
 
-def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(guard, "PATIENCE_S", 0.01)
+def test_previews_queue_with_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(security_middleware, "PATIENCE_S", 0.01)
 
     async def play() -> None:
         counted, done = LoginQuotas(), asyncio.Event()
 
         async def preview(login: str) -> None:
-            async with counted.one(login, "/api/v1/previews"):
+            async with counted.reserve(login, "/api/v1/previews"):
                 await done.wait()
 
-        begun = [asyncio.create_task(preview(str(number))) for number in range(guard.PREVIEWS_MAX)]
+        begun = [asyncio.create_task(preview(str(number))) for number in range(security_middleware.PREVIEWS_MAX)]
         await asyncio.sleep(0)
         for login in ("0", "another"):
-            with pytest.raises(TooMuch):
+            with pytest.raises(QuotaExceeded):
                 await preview(login)
-        async with counted.one("0", "/act"):  # a page does not wait
+        async with counted.reserve("0", "/act"):  # a page does not wait
             done.set()
         await asyncio.gather(*begun)
         await preview("0")
@@ -101,18 +101,18 @@ def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.Monke
     asyncio.run(play())
 
 
-def test_who_asks_too_much_is_told_when_to_ask_again(tmp_path: Path) -> None:
+def test_rate_limited_responses_have_retry_after(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE, requests_per_s=3) as here, here.browser() as browser:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
             answers = [await browser.get("/api/v1/none") for _ in range(20)]
             refused = next(answer for answer in answers if answer.status_code == 429)
-            assert (refused.headers["retry-after"], "within a second" in refused.json()["title"]) == ("1", True)
+            assert (refused.headers["retry-after"], "requests per second" in refused.json()["title"]) == ("1", True)
 
     asyncio.run(play())
 
 
-def test_the_same_key_gets_the_same_answer_and_another_request_none(tmp_path: Path) -> None:
+def test_an_idempotency_key_replays_only_the_same_request(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
@@ -143,7 +143,7 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
         with socket.create_server(("127.0.0.1", 0)) as port:
             server = Server(configuration(here.guard, certificate=str(tmp_path / "server.pem")))
             serving = asyncio.create_task(server.serve([]))
-            taking = asyncio.create_task(let_callers_in(port, server, ConnectionLimits()))
+            taking = asyncio.create_task(accept_connections(port, server, ConnectionLimits()))
             yield here, port.getsockname()[1], context
             taking.cancel()
             server.should_exit = True
@@ -154,7 +154,7 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
     ("host", "answer"),
     [("n1:7630", b"HTTP/1.1 307 Temporary Redirect\r\nLocation: https://n1:7630/\r\n"), ("a b", b"HTTP/1.1 400")],
 )
-def test_who_comes_without_tls_is_led_to_it(tmp_path: Path, host: str, answer: bytes) -> None:
+def test_plain_http_redirects_to_https(tmp_path: Path, host: str, answer: bytes) -> None:
     async def play() -> bytes:
         async with at_the_port(tmp_path) as (_, port, _):
             reader, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -165,8 +165,8 @@ def test_who_comes_without_tls_is_led_to_it(tmp_path: Path, host: str, answer: b
     assert asyncio.run(play()).startswith(answer)
 
 
-def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(connection_limits, "STRANGERS_OF_ONE_MAX", 2)
+def test_silent_connections_time_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connection_limits, "UNAUTHENTICATED_PER_ADDRESS_MAX", 2)
     monkeypatch.setattr(listener, "HANDSHAKE_S", 0.5)
 
     async def play() -> None:
@@ -178,8 +178,8 @@ def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeyp
             monkeypatch.setattr(listener, "HANDSHAKE_S", 60)
             address = f"https://localhost:{port}"
             async with httpx2.AsyncClient(verify=context, base_url=address, follow_redirects=True) as browser:
-                word = here.people.new_word(int(time.time()))
-                assert "All is well" in (await browser.get(f"/enter/{word}")).text
+                word = here.people.new_login_code(int(time.time()))
+                assert "Cluster is healthy" in (await browser.get(f"/enter/{word}")).text
                 # Over this connection somebody is known now, and it counts no more.
                 more = [await asyncio.open_connection("localhost", port, ssl=context) for _ in range(2)]
                 assert (await browser.get("/api/v1/health")).status_code == 200
@@ -224,7 +224,7 @@ class Hands:
         return any(each.when() == HEAD_S and not each.cancelled() for each in self.planned)
 
 
-def test_a_connection_ends_for_half_a_request_and_not_between_two() -> None:
+def test_the_header_timeout_applies_only_to_incomplete_requests() -> None:
     async def answer(_scope: object, _receive: object, send: Callable[[object], Awaitable[None]]) -> None:
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-length", b"0")]})
         await send({"type": "http.response.body"})
@@ -232,7 +232,7 @@ def test_a_connection_ends_for_half_a_request_and_not_between_two() -> None:
     async def play() -> None:
         hands, config = Hands(), configuration(answer)
         config.load()
-        protocol = PatientProtocol(config, ServerState(), {}, hands)
+        protocol = HeaderTimeoutProtocol(config, ServerState(), {}, hands)
         protocol.connection_made(hands)
         assert hands.gives_up()
         for _ in range(3):

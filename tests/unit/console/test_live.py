@@ -1,4 +1,4 @@
-"""A console of a node: who gets in, what he sees, and how that follows the cluster."""
+"""A node's console: authentication, live updates and loss of the controller."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 
 from console.privileged.logins import WORD_S
 from console.privileged.messages import LoggedIn
-from console.web.stream import events_of
+from console.web.event_stream import events_of
 from crmd.messages import FenceRecord
 from stonith.messages import FencingState
 from tests.unit.console.browsing import looks_again
@@ -37,22 +37,22 @@ async def page_that_says(text: str, browser: httpx2.AsyncClient) -> str:
             return page
 
 
-def test_root_enters_by_a_word_that_counts_once_and_not_for_long(tmp_path: Path) -> None:
+def test_the_root_login_code_works_once_and_expires(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY) as here, here.browser() as browser, here.browser() as other:
             assert "Log in" in (await browser.get("/")).text
             now = int(time.time())
-            word, old = here.people.new_word(now), here.people.new_word(now - WORD_S)
-            assert "All is well" in (await browser.get(f"/enter/{word}")).text
+            word, old = here.people.new_login_code(now), here.people.new_login_code(now - WORD_S)
+            assert "Cluster is healthy" in (await browser.get(f"/enter/{word}")).text
             for used in (word, old):
                 answer = await other.get(f"/enter/{used}")
-                assert (answer.status_code, "used already, or is too old" in answer.text) == (403, True)
+                assert (answer.status_code, "has expired or was already used" in answer.text) == (403, True)
             assert here.controller.users == ["root"]
 
     asyncio.run(play())
 
 
-def test_a_user_logs_in_and_out_and_sees_what_the_controller_gives_him(tmp_path: Path) -> None:
+def test_login_and_logout_use_the_users_controller_connection(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as second:
             page = await logged_in(browser, to="/nodes/n1")
@@ -71,29 +71,29 @@ def test_a_user_logs_in_and_out_and_sees_what_the_controller_gives_him(tmp_path:
     asyncio.run(play())
 
 
-def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: Path) -> None:
+def test_a_logout_does_not_disconnect_other_viewers(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as other:
             for _ in range(5):
-                assert "does not answer" not in (await logged_in(browser)).text
+                assert "is not responding" not in (await logged_in(browser)).text
                 await browser.post("/logout", headers=FROM_HERE)
-                here.connections.look(here.people.may_stay)  # as the privileged process does again and again
+                here.connections.prune(here.people.may_stay)  # as the privileged process does again and again
                 follower = vars(here.subjects)["_sights"]["alice"][0].follower
                 await eventually(lambda follower=follower: follower.contact.is_lost)
             await logged_in(other)
             await logged_in(browser)
             await browser.post("/logout", headers=FROM_HERE)
-            here.connections.look(here.people.may_stay)
+            here.connections.prune(here.people.may_stay)
             for _ in range(20):
-                assert "does not answer" not in (await other.get("/")).text
+                assert "is not responding" not in (await other.get("/")).text
 
     asyncio.run(play())
 
 
-def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.privileged.connections.ANSWER_S", 0.05)
-    monkeypatch.setattr("console.cluster_feed.LASTS_S", 0.01)
-    monkeypatch.setattr("console.cluster_feed.LOST_S", 3600.0)  # who waits for a connection waits for so long
+def test_a_hung_controller_does_not_block_pages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("console.privileged.controller_connections.ANSWER_S", 0.05)
+    monkeypatch.setattr("console.cluster_subscription.LASTS_S", 0.01)
+    monkeypatch.setattr("console.cluster_subscription.LOST_S", 3600.0)  # who waits for a connection waits for so long
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
@@ -102,9 +102,9 @@ def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: p
             (tmp_path / "crmd.socket").unlink()
             silent = await asyncio.start_unix_server(lambda *_: asyncio.sleep(3600), tmp_path / "crmd.socket")
             here.controller.hang_up()
-            await page_that_says("does not answer", browser)
+            await page_that_says("is not responding", browser)
             for _ in range(20):
-                assert "does not answer" in (await browser.get("/")).text
+                assert "is not responding" in (await browser.get("/")).text
                 await asyncio.sleep(0.01)
             silent.close()
 
@@ -112,7 +112,7 @@ def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: p
 
 
 @pytest.mark.parametrize("to", ["//shop.example/", "/\\shop.example", "https://shop.example/", "/%0d\r\nx: y"])
-def test_a_login_leads_to_no_other_place(tmp_path: Path, to: str) -> None:
+def test_login_has_no_open_redirect(tmp_path: Path, to: str) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             assert str((await logged_in(browser, to=to)).url) == f"{HOST}/"
@@ -120,8 +120,8 @@ def test_a_login_leads_to_no_other_place(tmp_path: Path, to: str) -> None:
     asyncio.run(play())
 
 
-def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
+def test_wrong_passwords_are_throttled_and_logged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("console.privileged.request_handler.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
@@ -135,18 +135,18 @@ def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkey
     asyncio.run(play())
 
 
-def test_another_password_ends_sessions_and_what_they_have_open(tmp_path: Path) -> None:
+def test_a_password_change_ends_sessions_and_connections(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             (tmp_path / "users").write_text(user_line("alice", "another one"))
-            here.connections.look(here.people.may_stay)
+            here.connections.prune(here.people.may_stay)
             assert (await browser.get("/api/v1/health")).status_code == 401
 
     asyncio.run(play())
 
 
-def test_programs_send_user_and_password_each_time(tmp_path: Path) -> None:
+def test_api_clients_use_basic_authentication(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as program:
             for _ in range(3):
@@ -160,26 +160,26 @@ def test_programs_send_user_and_password_each_time(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_the_page_follows_the_cluster_and_says_when_that_is_gone(tmp_path: Path) -> None:
+def test_pages_update_and_report_a_lost_controller(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             here.controller.change(SICK)
-            assert "does not answer" not in await page_that_says("web runs nowhere", browser)
+            assert "is not responding" not in await page_that_says("web is not running", browser)
             here.controller.stop()  # else it is there again before anybody looks
             here.controller.hang_up()
-            page = await page_that_says("does not answer", browser)
-            assert "web runs nowhere" in page
+            page = await page_that_says("is not responding", browser)
+            assert "web is not running" in page
             assert '<a href="https://n2:7630/">n2</a>' in page
 
     asyncio.run(play())
 
 
 @pytest.mark.parametrize("is_amid_a_question", [False, True], ids=["", "after the controller went away"])
-def test_a_fencing_that_fails_is_told_though_the_document_stays(
+def test_failed_fencing_is_shown_without_a_cib_change(
     is_amid_a_question: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
+    monkeypatch.setattr("console.cluster_subscription.TICK_S", 0.05)
 
     async def play() -> None:
         async with house(tmp_path, LOST, ALICE) as here, here.browser() as browser:
@@ -195,32 +195,32 @@ def test_a_fencing_that_fails_is_told_though_the_document_stays(
             while "no power today" not in (await browser.get("/fencing")).text:
                 pass
             lost = (await browser.get("/api/v1/health")).json()["findings"][0]
-            assert lost["text"] == "Node n2 does not answer, and may still run"
+            assert lost["text"] == "Node n2 is not responding and may still be running"
             assert lost["cause"] == "Fencing of n2 has failed (power: no power today)"
 
     asyncio.run(play())
 
 
-def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.web.stream.TICK_S", 0.1)
+def test_the_stream_reports_changes_and_logout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("console.web.event_stream.TICK_S", 0.1)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here:
             token = here.people.log_in("alice", int(time.time()))
-            visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
+            visitor = await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.sight is not None
             stream = events_of(visitor.sight, "before-7", visitor.still_holds)
             while (told := await anext(stream)).startswith(b"event: tick"):
                 pass
             assert told.startswith(b"event: reset")
             name, kind, data = (await anext(stream)).decode().split("\n")[:3]
-            assert (kind, json.loads(data[6:])["sentence"]) == ("event: state", "All is well")
+            assert (kind, json.loads(data[6:])["sentence"]) == ("event: state", "Cluster is healthy")
             assert (await anext(stream)).startswith(b"event: tick")
             again = events_of(visitor.sight, name[4:], visitor.still_holds)
             assert (await anext(again)).startswith(b"event: tick")
             here.controller.change(SICK)
             told = b""
-            while b"web runs nowhere" not in told:
+            while b"web is not running" not in told:
                 told = await anext(stream)
             (tmp_path / "users").write_text("")
             while not told.startswith(b"event: bye"):
@@ -234,19 +234,19 @@ def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, mo
 
 
 @pytest.mark.parametrize("host", ["n1/static/", "n1:x", "[", "", "shop.example"])
-def test_a_name_in_the_request_opens_nothing(tmp_path: Path, host: str) -> None:
+def test_the_host_header_cannot_bypass_authentication(tmp_path: Path, host: str) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             assert (await browser.get("/api/v1/health", headers={"host": host})).status_code == 401
             await logged_in(browser)
             cookies = "; ".join(f"{name}={value}" for name, value in browser.cookies.items())
             page = await browser.get("/nodes", headers={"host": host, "cookie": cookies})
-            assert (page.status_code, "2 of 2 are there" in page.text) == (200, True)
+            assert (page.status_code, "2 of 2 online" in page.text) == (200, True)
 
     asyncio.run(play())
 
 
-def test_without_a_cluster_the_console_says_so_and_shows_it_once_it_is_there(tmp_path: Path) -> None:
+def test_the_console_waits_for_the_cluster_to_start(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             here.controller.stop()
@@ -254,7 +254,7 @@ def test_without_a_cluster_the_console_says_so_and_shows_it_once_it_is_there(tmp
             assert (page.status_code, "heartbeat start" in page.text) == (503, True)
             assert 'http-equiv="refresh"' in page.text
             await here.controller.start(tmp_path)
-            await page_that_says("All is well", browser)
+            await page_that_says("Cluster is healthy", browser)
 
     asyncio.run(play())
 
@@ -269,7 +269,7 @@ async def done(browser: httpx2.AsyncClient, order: str) -> str:
     return answer.text
 
 
-def test_orders_are_given_by_who_is_logged_in_and_followed_to_their_end(tmp_path: Path) -> None:
+def test_actions_run_as_the_logged_in_user(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
@@ -281,17 +281,17 @@ def test_orders_are_given_by_who_is_logged_in_and_followed_to_their_end(tmp_path
             assert here.controller.writers == ["alice"] * 3
             here.controller.stop()
             here.controller.hang_up()
-            await page_that_says("Nothing can be changed here: the cluster on n1 does not answer", browser)
+            await page_that_says("Changes are not possible: the cluster on n1 is not responding", browser)
 
     asyncio.run(play())
 
 
-def test_a_part_without_quorum_says_whom_it_does_not_know_of(tmp_path: Path) -> None:
+def test_a_partition_without_quorum_names_the_missing_nodes(tmp_path: Path) -> None:
     async def play() -> None:
         alone = cluster(node(1, ("web", operation("web", "start"))), quorum="0")
         async with house(tmp_path, alone, ALICE) as here, here.browser() as browser:
             page = " ".join((await logged_in(browser)).text.split())
-            assert "This part of the cluster (n1) has no quorum. What n2 does is not known here." in page
+            assert "This partition (n1) has no quorum. The state of n2 is unknown." in page
 
     asyncio.run(play())
 
@@ -305,10 +305,10 @@ def test_fifty_viewers_cost_what_one_costs(tmp_path: Path) -> None:
             vars(sight)["_engine"] = SimpleNamespace(run=lambda work: made.append(work) or engine.run(work))
             streams = [events_of(sight, "", _always) for _ in range(50)]
             for told in await asyncio.gather(*(anext(stream) for stream in streams)):
-                assert b"All is well" in told
+                assert b"Cluster is healthy" in told
             here.controller.change(SICK)
             for stream in streams:
-                while b"web runs nowhere" not in await anext(stream):
+                while b"web is not running" not in await anext(stream):
                     pass
                 await stream.aclose()
             assert here.controller.subscribed == 1
@@ -321,31 +321,31 @@ async def _always() -> bool:
     return True
 
 
-def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("manage.status.sent_document.memory_left", lambda: 1000)
+def test_a_cib_over_the_memory_limit_is_not_loaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("manage.status.cib_subscription.memory_left", lambda: 1000)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
             assert page.status_code == 503
-            assert "too little memory on n1" in page.text
-            assert "There are n1, n2, with quorum; DC: n1." in page.text
+            assert "memory limit on n1 is too low" in page.text
+            assert "Online: n1, n2, with quorum; DC: n1." in page.text
 
     asyncio.run(play())
 
 
-def test_who_asks_for_a_large_cluster_is_told_at_once_that_it_is_being_read(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("manage.status.sent_document.LARGE_BYTES", 1000)
+def test_a_large_cib_shows_a_loading_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("manage.status.cib_subscription.LARGE_BYTES", 1000)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
-            assert (page.status_code, "it is being read" in page.text, "n1, n2" in page.text) == (503, True, True)
+            assert (page.status_code, "oading the CIB of this large cluster" in page.text, "n1, n2" in page.text) == (
+                503,
+                True,
+                True,
+            )
             assert 'http-equiv="refresh"' in page.text
-            await page_that_says("All is well", browser)
+            await page_that_says("Cluster is healthy", browser)
 
     asyncio.run(play())

@@ -1,4 +1,4 @@
-"""Orders that a real node carries out."""
+"""Console actions and the Status page against a real node."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from crmd.serving.outline import HISTORIES_MIN
+from crmd.serving.cluster_summary import HISTORIES_MIN
 from tests.unit.console.living import house
 from tests.unit.console.test_emergencies import Person
-from tests.unit.console.test_first_page import says_soon
 from tests.unit.console.test_live import done
+from tests.unit.console.test_status_page import says_soon
 from tests.unit.crmd.test_node_on_loopback import Node, shell, wait_for
 
 pytestmark = pytest.mark.slow
@@ -23,10 +23,10 @@ def test_a_service_is_stopped_started_and_restarted(tmp_path: Path) -> None:
 
     async def play() -> None:
         async with house(tmp_path, "", door=node.directories.run / "crmd.socket") as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             for order in ("stop", "start", "restart"):
                 assert "Done: " in await done(browser, f"action=resource.{order}&name=web_site")
-            assert "Take it back" in await done(browser, "action=node.standby&name=n1")
+            assert "Undo" in await done(browser, "action=node.standby&name=n1")
 
     node.start()
     try:
@@ -46,12 +46,12 @@ def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path
 
     async def play() -> None:
         async with house(tmp_path, "", door=node.directories.run / "crmd.socket") as here, here.browser() as browser:
-            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             person = Person(browser)
-            told = await says_soon(person, "The configuration was not looked at")
+            told = await says_soon(person, "The configuration was not checked")
             assert "200 stopped" in told
             await asyncio.to_thread(shell, node, "-w", "resource", "stop", "web_site")
-            assert "was not looked at" in await says_soon(person, "<b>201</b>")
+            assert "was not checked" in await says_soon(person, "<b>201</b>")
             await says_soon(person, "idle199", "/resources?text=idle199")
 
     node.start()

@@ -1,4 +1,4 @@
-"""An order is done when what was foretold has come, and nothing else has happened for it."""
+"""A job succeeds only if the predicted state is reached without unexpected failures."""
 
 import time
 from pathlib import Path
@@ -32,9 +32,9 @@ def ends_with(monkeypatch: pytest.MonkeyPatch, status: str, *fencings: FenceReco
 
 
 @pytest.mark.parametrize(
-    ("order", "title"), [("resource.stop&name=job", "Stop job"), ("node.standby&name=n2", "Standby of n2")]
+    ("order", "title"), [("resource.stop&name=job", "Stop job"), ("node.standby&name=n2", "Put n2 in standby")]
 )
-def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order: str, title: str) -> None:
+def test_a_stop_that_causes_fencing_fails_the_job(tmp_path: Path, monkeypatch, order: str, title: str) -> None:
     why, then = "stop of job failed there: target is busy", int(time.time()) + 600
     fenced = FenceRecord(
         "n2", "reboot", FencingState.SUCCESS, "n1", "n1", "power", "crmd", then, asked_at=then, why=why
@@ -44,13 +44,15 @@ def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order:
 
     async def play(here: House, person: Person) -> None:
         await person.opens(f"/act?action={order}")
-        assert (await person.agrees(title)).startswith(f"It did not go as foretold: {title} n2 was fenced: {why}")
+        assert (await person.agrees(title)).startswith(
+            f"Finished with unexpected results: {title} n2 was fenced: {why}"
+        )
         assert 'class="sentence wrong" aria-live' in person.page
 
     at_night(tmp_path, WELL, play)
 
 
-def test_what_was_to_start_and_can_run_nowhere_is_not_done(tmp_path: Path, monkeypatch) -> None:
+def test_a_predicted_start_that_does_not_happen_fails_the_job(tmp_path: Path, monkeypatch) -> None:
     probe = operation("job", "monitor", 5, "no such unit").replace("1:1:0:x", "1:1:7:x")
     ends_with(monkeypatch, node(1, POWER, ("web", operation("web", "start")), ("job", probe)) + node(2, ("job", probe)))
     stopped = STOPPED.replace('"Stopped"', '"Started"').replace(
@@ -59,16 +61,18 @@ def test_what_was_to_start_and_can_run_nowhere_is_not_done(tmp_path: Path, monke
 
     async def play(here: House, person: Person) -> None:
         assert "start job on n" in await person.opens("/act?action=cluster.ready")
-        told = await person.agrees("End the maintenance of the cluster")
-        assert told.startswith("It did not go as foretold: End the maintenance of the cluster job is down"), told
+        told = await person.agrees("Take the cluster out of maintenance mode")
+        assert told.startswith(
+            "Finished with unexpected results: Take the cluster out of maintenance mode job is down"
+        ), told
         told = await person.opens("/resources/job")
-        assert "the probe on n1, n2 said that it can't work there: no such unit" in told
-        assert told.count("Check where job runs") == 1
+        assert "the probe on n1, n2 reported that it cannot run there: no such unit" in told
+        assert told.count("Refresh job") == 1
 
     at_night(tmp_path, stopped, play)
 
 
-def test_what_goes_as_foretold_is_done_and_says_where_services_run(tmp_path: Path) -> None:
+def test_a_successful_job_reports_where_services_run(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=resource.start&name=job")
         told = await person.agrees("Start job")
@@ -78,7 +82,7 @@ def test_what_goes_as_foretold_is_done_and_says_where_services_run(tmp_path: Pat
     at_night(tmp_path, STOPPED, play)
 
 
-def test_a_restart_says_where_it_will_start(tmp_path: Path) -> None:
+def test_a_restart_preview_names_the_new_node(tmp_path: Path) -> None:
     liking = '<rsc_location id="l" rsc="job" node="n1" score="50"/></constraints>'
 
     async def play(here: House, person: Person) -> None:
@@ -88,15 +92,15 @@ def test_a_restart_says_where_it_will_start(tmp_path: Path) -> None:
     at_night(tmp_path, WELL.replace("</constraints>", liking), play)
 
 
-def test_a_node_that_is_off_is_switched_on_after_it_was_said_why_it_is(tmp_path: Path) -> None:
+def test_power_on_shows_why_the_node_was_fenced(tmp_path: Path) -> None:
     now = int(time.time())
     fenced = FenceRecord("n2", "off", FencingState.SUCCESS, "n1", "n1", "power", "crmd", now, why="stop of job failed")
 
     async def play(here: House, person: Person) -> None:
-        assert "Switch it on" not in await person.opens("/nodes/n1")
-        assert "Switch it on" in await person.opens("/nodes/n2")
+        assert "Power on" not in await person.opens("/nodes/n1")
+        assert "Power on" in await person.opens("/nodes/n2")
         assert "ago: stop of job failed" in await person.opens("/act?action=node.switch-on&name=n2")
-        assert (await person.agrees("Switch n2 on")).startswith("Done")
+        assert (await person.agrees("Power on n2")).startswith("Done")
         assert [(each.target, each.action) for each in here.controller.orders] == [("n2", "on")]
 
     at_night(tmp_path, cluster(node(1, POWER) + OFF), play, fenced)

@@ -1,4 +1,4 @@
-"""One console asks another one for somebody who is logged in."""
+"""Consoles query each other on behalf of a logged-in user."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from uvicorn import Server
 from console.privileged.messages import LoggedIn
 from console.web.request_context import RequestContext
 from console.web.server import configuration
-from crmd.remote_access.files import SESSIONS
+from crmd.remote_access.credential_files import SESSIONS
 from ipc import exit_codes
 from manage.certificates import issue_for_browsers, make_ca
-from manage.ground.failure import Failure
+from manage.common.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 
@@ -56,24 +56,24 @@ async def asker(directory: Path) -> AsyncIterator[RequestContext]:
     """Alice on n1, whose own console answers as the node 'localhost' too."""
     async with served(directory) as (here, _):
         token = here.people.log_in("alice", int(time.time()))
-        yield await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
+        yield await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
 
 
-def test_it_answers_who_is_logged_in_here(tmp_path: Path) -> None:
+def test_a_peer_accepts_the_local_session(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
             assert json.loads(await visitor.ask("localhost", "/api/v1/health"))["findings"] != []
-            with pytest.raises(Failure, match="localhost answers: There is no resource 'none'") as refused:
+            with pytest.raises(Failure, match="localhost returned an error: There is no resource 'none'") as refused:
                 await visitor.ask("localhost", "/api/v1/resources/none")
             assert refused.value.rc == exit_codes.NO_SUCH
 
     asyncio.run(play())
 
 
-def test_nobody_is_asked_but_nodes_of_this_cluster(tmp_path: Path) -> None:
+def test_only_cluster_nodes_are_queried(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -83,14 +83,14 @@ def test_nobody_is_asked_but_nodes_of_this_cluster(tmp_path: Path) -> None:
                 with pytest.raises(Failure, match="there is no node"):
                     await visitor.ask(name, "/api/v1/health")
             for path in ("/a\r\nx: y", "/a b"):
-                with pytest.raises(Failure, match="can't be"):
+                with pytest.raises(Failure, match="cannot query"):
                     await visitor.ask("localhost", path)
 
     asyncio.run(play())
 
 
 @pytest.mark.parametrize("is_stranger", [True, False])
-def test_a_login_is_not_shown_to_who_is_not_known(tmp_path: Path, is_stranger: bool) -> None:
+def test_the_session_is_not_sent_to_an_untrusted_peer(tmp_path: Path, is_stranger: bool) -> None:
     make_authority(tmp_path, names=["localhost" if is_stranger else "n3"])
     if is_stranger:
         (tmp_path / "remote" / "ca.pem").write_bytes(make_ca("another")[0])
@@ -98,29 +98,29 @@ def test_a_login_is_not_shown_to_who_is_not_known(tmp_path: Path, is_stranger: b
     async def play() -> None:
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
-            with pytest.raises(Failure, match="not known to this cluster"):
+            with pytest.raises(Failure, match="certificate is not trusted"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())
 
 
-def test_who_is_silent_or_says_too_much_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_timeouts_and_oversized_responses_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
-            monkeypatch.setattr("console.web.other_consoles.ANSWER_BYTES_MAX", 10)
-            with pytest.raises(Failure, match="localhost can't be asked: its answer is longer"):
+            monkeypatch.setattr("console.web.peer_console_client.ANSWER_BYTES_MAX", 10)
+            with pytest.raises(Failure, match="localhost: the response exceeds"):
                 await visitor.ask("localhost", "/api/v1/health")
-            monkeypatch.setattr("console.web.other_consoles.ANSWER_S", 0)
-            with pytest.raises(Failure, match="localhost can't be asked: it does not answer within"):
+            monkeypatch.setattr("console.web.peer_console_client.ANSWER_S", 0)
+            with pytest.raises(Failure, match="localhost: no response within"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())
 
 
-def test_a_node_without_a_console_is_told_as_that(tmp_path: Path) -> None:
+def test_a_node_without_a_console_is_reported(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -128,9 +128,9 @@ def test_a_node_without_a_console_is_told_as_that(tmp_path: Path) -> None:
             port = listener.getsockname()[1]
         async with served(tmp_path, port=port) as (here, _):
             token = here.people.log_in("alice", int(time.time()))
-            visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
+            visitor = await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.ask is not None
-            with pytest.raises(Failure, match="the console of localhost can't be asked: no console runs there"):
+            with pytest.raises(Failure, match="cannot query the console of localhost: no console is running there"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())
@@ -159,7 +159,7 @@ async def until_refused(browser: httpx2.AsyncClient, cookie: dict[str, str]) -> 
         pass
 
 
-def test_a_logout_holds_on_all_nodes(tmp_path: Path) -> None:
+def test_logout_applies_to_all_nodes(tmp_path: Path) -> None:
     async def play() -> None:
         async with two_nodes(tmp_path) as (here, there), here.browser() as browser, there.browser() as stolen:
             cookie = await session(browser)
@@ -170,7 +170,7 @@ def test_a_logout_holds_on_all_nodes(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_a_node_that_was_away_asks_whether_a_login_was_ended(tmp_path: Path) -> None:
+def test_a_node_learns_of_logouts_that_it_missed(tmp_path: Path) -> None:
     async def play() -> None:
         async with two_nodes(tmp_path) as (here, there), there.browser() as browser, here.browser() as stolen:
             cookie = await session(browser)

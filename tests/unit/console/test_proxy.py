@@ -1,4 +1,4 @@
-"""A console behind a proxy: below a path, and with the addresses that the proxy tells."""
+"""The console behind a reverse proxy: URL prefixes and forwarded headers."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from starlette.testclient import TestClient
 from uvicorn import Server
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
-from console.privileged.serving import path_of, proxy_of
-from console.web.below_path import BelowPath
-from console.web.other_consoles import show_nodes
-from console.web.pages import STATIC
+from console.privileged.web_settings import path_of, proxy_of
+from console.web.peer_console_client import use_node_certificate
 from console.web.server import configuration
+from console.web.template_rendering import STATIC
+from console.web.url_prefix import UrlPrefixMiddleware
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import HOSTILE, WELL
@@ -28,9 +28,9 @@ ADDRESS = re.compile(r'(?:href|src|action)="([^"]*)"')
 
 
 @pytest.mark.parametrize("sent_with_path", [True, False])
-def test_all_that_a_page_names_is_below_the_path(tmp_path: Path, sent_with_path: bool) -> None:
+def test_all_page_urls_have_the_prefix(tmp_path: Path, sent_with_path: bool) -> None:
     inside = Browser(tmp_path / "cib.xml", HOSTILE, enters=False)
-    browser = TestClient(BelowPath(inside.app, "/ha"), f"http://{HOST}", follow_redirects=False)
+    browser = TestClient(UrlPrefixMiddleware(inside.app, "/ha"), f"http://{HOST}", follow_redirects=False)
 
     def get(address: str) -> httpx2.Response:
         """As a proxy passes it on."""
@@ -52,25 +52,25 @@ def test_all_that_a_page_names_is_below_the_path(tmp_path: Path, sent_with_path:
     assert {"/ha/resources", "/ha/nodes"} <= seen
 
 
-def test_scripts_ask_below_the_path() -> None:
+def test_all_script_urls_have_the_prefix() -> None:
     async def script(scope: object, receive: object, send: object) -> None:
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/javascript")]})
         await send({"type": "http.response.body", "body": content})
 
     for name, (content, kind) in STATIC.items():
         if kind == "text/javascript":
-            told = TestClient(BelowPath(script, "/ha")).get("/ha/static/x").text
+            told = TestClient(UrlPrefixMiddleware(script, "/ha")).get("/ha/static/x").text
             outside = re.findall(r"""["'`]/(?!ha/)[^"'`]+""", told)
             assert outside == [], name
             assert len(told) == len(content.decode()) + 3 * told.count("/ha/")
 
 
-def test_behind_a_proxy_without_tls_the_page_says_why_nobody_gets_in_and_no_word_is_used_up(tmp_path: Path) -> None:
+def test_plain_http_rejects_logins_without_using_up_the_code(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL, user_line("alice", "a")) as here:
             transport = httpx2.ASGITransport(ProxyHeadersMiddleware(here.guard, "127.0.0.1"))
             async with httpx2.AsyncClient(transport=transport, base_url="https://n1") as proxy:
-                word, plain = here.people.new_word(int(time.time())), {"x-forwarded-proto": "http"}
+                word, plain = here.people.new_login_code(int(time.time())), {"x-forwarded-proto": "http"}
                 form = {"user": "alice", "password": "a"}
                 for answer in (
                     await proxy.get(f"/enter/{word}", headers=plain),
@@ -78,14 +78,14 @@ def test_behind_a_proxy_without_tls_the_page_says_why_nobody_gets_in_and_no_word
                     await proxy.post("/login", data=form, headers=plain | {"origin": "http://n1"}),
                 ):
                     assert (answer.status_code, "set-cookie" in answer.headers) == (403, False)
-                    assert "Nobody can log in without HTTPS" in answer.text
+                    assert "Logging in requires HTTPS" in answer.text
                 ends_before = plain | {"sec-fetch-site": "none"}
                 assert "set-cookie" in (await proxy.get(f"/enter/{word}", headers=ends_before)).headers
 
     asyncio.run(play())
 
 
-def test_only_the_proxy_is_believed_when_it_says_for_whom_it_asks(tmp_path: Path) -> None:
+def test_forwarded_addresses_are_trusted_only_from_the_proxy(tmp_path: Path) -> None:
     async def play(proxy: str) -> str:
         async with house(tmp_path, WELL, user_line("alice", "a")) as here:
             with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -104,7 +104,7 @@ def test_only_the_proxy_is_believed_when_it_says_for_whom_it_asks(tmp_path: Path
     assert asyncio.run(play("")) == "127.0.0.1"
 
 
-def test_options_are_an_address_and_a_path() -> None:
+def test_proxy_options_are_validated() -> None:
     assert (proxy_of("10.0.0.1"), path_of("/ha/console")) == ("10.0.0.1", "/ha/console")
     for wrong in ("proxy.example", "10.0.0.0/8", "*", ""):
         with pytest.raises(ValueError, match="does not appear to be"):
@@ -122,7 +122,7 @@ def test_nodes_see_the_certificate_of_the_cluster_whatever_browsers_see(tmp_path
     (tmp_path / "own.pem").write_bytes(issue_for_browsers(company, other, ["n1"]))
     serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     serving.load_cert_chain(tmp_path / "own.pem")
-    show_nodes(serving, str(tmp_path / "cluster.pem"))
+    use_node_certificate(serving, str(tmp_path / "cluster.pem"))
 
     def trusts(authority: bytes, name: str) -> bool:
         asking = ssl.create_default_context(cadata=authority.decode())

@@ -1,4 +1,4 @@
-"""What only root may read on a node: which files that are, and who gets them in the console."""
+"""Access to root-only files through the console."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from console.privileged import session_answers
+from console.privileged import session_requests
 from console.privileged.messages import LoggedIn
-from console.privileged.root_files import NoSuchFile, RootFiles
+from console.privileged.root_only_file_access import NoSuchFile, RootFiles
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
-from manage.ground.failure import Failure
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import House, house, user_line
 
@@ -51,7 +51,7 @@ def library(tmp_path: Path) -> RootFiles:
     return RootFiles(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
 
 
-def test_logs_inputs_and_archives_are_read_by_the_names_that_a_list_tells(library: RootFiles) -> None:
+def test_listed_logs_inputs_and_archives_can_be_read(library: RootFiles) -> None:
     found = {kind: [each["name"] for each in json.loads(content(library.open("list", kind)))] for kind in KINDS}
     assert {kind: sorted(names) for kind, names in found.items()} == KINDS
     for kind, names in KINDS.items():
@@ -74,7 +74,7 @@ KINDS = {
         ("input", "pe-input-9.bz2"), ("archive", "cib-4.raw"), ("archive", "cib.xml"), ("list", "secret"), ("", ""),
     ],
 )  # fmt: skip
-def test_nothing_else_is_opened_nor_waited_for(library: RootFiles, kind: str, name: str) -> None:
+def test_other_files_are_rejected_without_blocking(library: RootFiles, kind: str, name: str) -> None:
     with pytest.raises(NoSuchFile):
         library.open(kind, name)
 
@@ -82,15 +82,15 @@ def test_nothing_else_is_opened_nor_waited_for(library: RootFiles, kind: str, na
 async def log_as_read_by(user: str, here: House) -> bytes:
     """By somebody who has just logged in."""
     now = int(time.time())
-    token = here.people.enter(here.people.new_word(now), now) if user == "root" else here.people.log_in(user, now)
+    token = here.people.enter(here.people.new_login_code(now), now) if user == "root" else here.people.log_in(user, now)
     assert token is not None
-    visitor = await here.subjects.visitor(LoggedIn(0, user), token, "127.0.0.1")
+    visitor = await here.subjects.request_context(LoggedIn(0, user), token, "127.0.0.1")
     assert visitor.read is not None
     return content(await visitor.read("log", "ha-log"))
 
 
-def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
+def test_reading_logs_requires_full_read_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(session_requests, "HOLDS_S", 0)
     (tmp_path / "ha-log").write_text("what happened")
 
     async def play() -> None:
@@ -106,21 +106,21 @@ def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: p
                 if reads:
                     assert await log_as_read_by(user, here) == b"what happened"
                 else:
-                    with pytest.raises(Failure, match="may read the whole configuration") as refused:
+                    with pytest.raises(Failure, match="require read access to the whole CIB") as refused:
                         await log_as_read_by(user, here)
                     assert refused.value.rc == exit_codes.INSUFFICIENT_PRIVILEGES
 
     asyncio.run(play())
 
 
-def test_without_the_cluster_the_documents_on_disk_say_who_may(tmp_path: Path) -> None:
+def test_the_cib_on_disk_authorises_reads_while_the_cluster_is_down(tmp_path: Path) -> None:
     places = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     places.cib.mkdir()
-    with pytest.raises(session_answers.Unknown):
-        session_answers.ReadRights(places).reads_all("alice")
+    with pytest.raises(session_requests.Unknown):
+        session_requests.ReadRights(places).reads_all("alice")
     for document, reads in ((WELL, True), (limited(READS_ALL), True), (limited(HIDES), False)):
         (places.cib / "cib.xml").write_text(document)
-        assert session_answers.ReadRights(places).reads_all("alice") is reads
+        assert session_requests.ReadRights(places).reads_all("alice") is reads
     (places.cib / "cib.xml").write_text("<nonsense")
-    with pytest.raises(session_answers.Unknown):
-        session_answers.ReadRights(places).reads_all("alice")
+    with pytest.raises(session_requests.Unknown):
+        session_requests.ReadRights(places).reads_all("alice")

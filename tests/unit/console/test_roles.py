@@ -1,4 +1,4 @@
-"""The ready roles: what each lets a user do, and what is said before access changes."""
+"""The permissions of the predefined roles, and previews of access changes."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
-from console.actions import orders
+from console.actions import catalogue
+from console.actions.acl_actions import KINDS
+from console.actions.catalogue import Order
+from console.actions.definitions import needs_cluster
 from console.actions.dry_run import MemoryBackend
-from console.actions.kinds import needs_cluster
-from console.actions.of_access import KINDS
-from console.actions.orders import Order
-from console.answers.access import TrialAs, deeds
-from console.answers.permitted_orders import OPERATING
-from manage.actions.access_roles import role_of
-from manage.ground.failure import Failure
+from console.view_models.permitted_actions import OPERATING
+from console.view_models.users_and_roles import TrialAs, permitted_tasks
+from manage.actions.acl_roles import role_of
+from manage.common.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_live import done
@@ -26,14 +26,14 @@ ALICE = Subject("alice")
 ALICE_LINE = user_line("alice", "a")
 FROM_HERE = {"origin": HOST}
 ALL = {
-    "look at everything",
+    "read the whole CIB",
     "start, stop and restart resources",
-    "forget failures",
+    "clean up failures",
     "move resources",
-    "put nodes into standby, and back",
-    "fence nodes, and confirm that one is off",
+    "put nodes in standby and bring them online",
+    "fence nodes and confirm them as powered off",
     "change the configuration",
-    "give others access",
+    "manage ACLs",
 }
 
 
@@ -48,25 +48,25 @@ def ordered(trial: MemoryBackend, action: str, name: str = "alice") -> list[str]
     ("role", "allowed"),
     [
         ("none", set()),
-        ("look", {"look at everything"}),
+        ("look", {"read the whole CIB"}),
         (
             "operate",
-            ALL - {"fence nodes, and confirm that one is off", "change the configuration", "give others access"},
+            ALL - {"fence nodes and confirm them as powered off", "change the configuration", "manage ACLs"},
         ),
         ("all", ALL),
     ],
 )
-def test_a_role_allows_what_it_says_and_no_more(role: str, allowed: set[str]) -> None:
+def test_a_role_allows_exactly_its_tasks(role: str, allowed: set[str]) -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, f"access.{role}")
-    found = deeds(trial.document, ALICE)
+    found = permitted_tasks(trial.document, ALICE)
     assert {deed.words for deed in found} == ALL
     assert {deed.words for deed in found if deed.allowed} == allowed
     assert role_of(trial.document, ALICE) == {"none": "nothing"}.get(role, role)
 
 
-def test_who_operates_gives_the_orders_of_every_day() -> None:
+def test_operators_can_run_routine_actions() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, "cluster.access-lists", "")
@@ -81,53 +81,55 @@ def test_who_operates_gives_the_orders_of_every_day() -> None:
         Order("node.online", "n1"),
     ):
         own = TrialAs(document, ALICE)
-        orders.KINDS[order.action].work(own, order, lambda told: None)
+        catalogue.KINDS[order.action].work(own, order, lambda told: None)
         document = own.document
     assert b"cli-ban-web-on-all-nodes" in document.to_bytes()
     for order in (Order("resource.unmanage", "web"), Order("resource.delete", "web"), Order("cluster.maintenance")):
-        with pytest.raises(Failure, match="the access lists do not let user alice"):
-            orders.KINDS[order.action].work(TrialAs(document, ALICE), order, lambda told: None)
+        with pytest.raises(Failure, match="the ACLs do not allow user alice"):
+            catalogue.KINDS[order.action].work(TrialAs(document, ALICE), order, lambda told: None)
 
 
 NAMES = {"resource": "web", "node": "n1", "access": "alice", "cluster": ""}
-WRITTEN = [name for name, kind in orders.KINDS.items() if not needs_cluster(kind) and name.partition(".")[0] in NAMES]
+WRITTEN = [
+    name for name, kind in catalogue.KINDS.items() if not needs_cluster(kind) and name.partition(".")[0] in NAMES
+]
 """Orders that only write into the configuration."""
 
 
 @pytest.mark.parametrize("action", WRITTEN)
-def test_who_operates_is_offered_what_he_may_do(action: str) -> None:
+def test_operators_are_offered_only_permitted_actions(action: str) -> None:
     document = Document.from_bytes(cluster_with("operate").encode())
-    kind, order = orders.KINDS[action], Order(action, NAMES[action.partition(".")[0]])
+    kind, order = catalogue.KINDS[action], Order(action, NAMES[action.partition(".")[0]])
     own, refusal = TrialAs(document, ALICE), ""
     try:
         kind.work(own, order, lambda told: None)
     except Failure as error:
         refusal = str(error)
     if action in OPERATING:
-        assert "access lists" not in refusal
+        assert "ACL" not in refusal
     else:
         assert own.document.version == document.version
 
 
-def test_before_lists_hold_it_is_said_who_may_do_what() -> None:
+def test_enabling_acls_previews_each_users_permissions() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
-    assert "Access lists are off" in ordered(trial, "access.look")[-1]
+    assert "ACLs are disabled" in ordered(trial, "access.look")[-1]
     told = ordered(trial, "access.all")
     assert told[:2] == [
-        "alice may do everything.",
-        "Before, by the lists: alice may look at everything, and change nothing.",
+        "alice has full access.",
+        "Previous permissions: alice has read-only access.",
     ]
     told = ordered(trial, "cluster.access-lists", "")
-    assert told[0] == "alice may do everything."
-    assert told[1].startswith("Everybody else may then do nothing, and that may be you")
+    assert told[0] == "alice has full access."
+    assert told[1].startswith("All other users will lose all access, possibly including you")
     assert len(ordered(trial, "access.look")) == 2
-    assert "have root run any agent" in ordered(trial, "cluster.no-access-lists", "")[0]
+    assert "run any agent as root" in ordered(trial, "cluster.no-access-lists", "")[0]
 
 
-def test_what_is_no_user_loses_nothing() -> None:
+def test_removing_roles_from_an_unknown_user_fails() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     for name in ("bob", "web"):
-        with pytest.raises(Failure, match="no access list names"):
+        with pytest.raises(Failure, match="has no ACL entry"):
             ordered(trial, "access.none", name)
     assert trial.document.to_bytes() == Document.from_bytes(WELL.encode()).to_bytes()
 
@@ -140,7 +142,7 @@ def cluster_with(role: str) -> str:
     return trial.document.to_bytes().decode()
 
 
-def test_who_may_only_look_sees_no_button_and_is_refused_by_hand(tmp_path: Path) -> None:
+def test_read_only_users_have_no_buttons_and_are_rejected(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, cluster_with("look"), ALICE_LINE) as here, here.browser() as browser:
             await browser.post("/login", data={"user": "alice", "password": "a"}, headers=FROM_HERE)
@@ -157,14 +159,14 @@ def test_who_may_only_look_sees_no_button_and_is_refused_by_hand(tmp_path: Path)
                 assert (page.status_code, 'href="/act' in page.text) == (200, False), address
             for order in ({"action": "resource.stop", "name": "web"}, {"action": "cluster.maintenance"}):
                 answer = await browser.post("/api/v1/previews", json=order, headers=FROM_HERE)
-                assert (answer.status_code, "your access list" in answer.json()["title"]) == (403, True)
+                assert (answer.status_code, "your ACL" in answer.json()["title"]) == (403, True)
             assert (await browser.get("/act?action=resource.stop&name=web")).status_code == 403
             assert here.controller.writers == []
 
     asyncio.run(play())
 
 
-def test_who_operates_stops_a_service_and_changes_nothing_else(tmp_path: Path) -> None:
+def test_operators_can_stop_but_not_configure(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, cluster_with("operate"), ALICE_LINE) as here, here.browser() as browser:
             await browser.post("/login", data={"user": "alice", "password": "a"}, headers=FROM_HERE)
@@ -172,7 +174,7 @@ def test_who_operates_stops_a_service_and_changes_nothing_else(tmp_path: Path) -
             assert ("action=resource.stop" in page, "action=resource.unmanage" in page) == (True, False)
             assert "Done: Stop web" in await done(browser, "action=resource.stop&name=web")
             told = await done(browser, "action=cluster.maintenance")
-            assert "the access lists do not let user alice" in told
+            assert "the ACLs do not allow user alice" in told
             assert here.controller.writers == ["alice"]
 
     asyncio.run(play())

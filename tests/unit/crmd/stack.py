@@ -1,12 +1,12 @@
-"""The clusters that most tests of the controllers begin with, and what they all look at in the end."""
+"""Simulated clusters and final assertions that the controller tests share."""
 
 from cib.configuration import node_id
-from cib.typed.status_view import transient_attributes
-from lab.simulator.stage import DEVICE, Stage
+from cib.typed_views.status_view import transient_attributes
+from lab.simulator.scripted_cluster import DEVICE, Stage
 
 
 def cib(*resources: str, stonith: bool = False, options: str = "", nodes: tuple[str, ...] = ()) -> str:
-    """A document with these resources; with `stonith` also a device that fences everything."""
+    """Return a CIB with these resources. `stonith` adds a device that can fence every node."""
     device = (
         f'<primitive id="{DEVICE}" class="stonith" type="fence_sim"><instance_attributes id="fence-p">'
         f'<nvpair id="fence-h" name="pcmk_host_list" value="n1 n2 n3 n4 n5"/>'

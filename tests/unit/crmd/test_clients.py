@@ -1,18 +1,18 @@
-"""What tools ask of a controller is answered to them and to nobody else."""
+"""The controller routes each reply only to the client that sent the request."""
 
 import pytest
 
 from cib.document import Document
-from cib.replication.history import HistoryPoint, start
+from cib.replication.version_history import HistoryPoint, start
 from crmd.events import ClientAsked, ToClient
+from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
-from crmd.member.open_orders import OpenOrders
 from crmd.messages import Done, Fence, UpdateAttribute, WaitIdle
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import ForwardAnswer
 from crmd.recorded.cib_view import CibView
 from crmd.serving.requests import ToolRequests, ToolWrite
-from ipc.units import Milliseconds
+from ipc.time_units import Milliseconds
 
 NOW = Milliseconds(0)
 
@@ -39,30 +39,30 @@ class Tools:
             incarnation,
             CibView(Empty()),
             self.membership,
-            OpenOrders(self.outbox),
+            ExecutorRequests(self.outbox),
             lambda _: all_know,
         )
 
     def pass_on(self, client: int, request: Fence | WaitIdle) -> int:
         """Ask for something that only the DC can do; its number there."""
-        self.clients.asked(ClientAsked(client, request, "root", "crm"), NOW)
+        self.clients.submit(ClientAsked(client, request, "root", "crm"), NOW)
         (number,) = [effect.message.number for effect in take(self.outbox) if isinstance(effect, TellDc)]
         return number
 
     def answered(self, number: int, text: str) -> list:
         """The DC's answer, and what follows from it."""
-        self.clients.answered(ForwardAnswer(number, Done(0, text)))
+        self.clients.on_reply(ForwardAnswer(number, Done(0, text)))
         return take(self.outbox)
 
 
-def test_the_dcs_answer_comes_back_to_the_tool_that_asked() -> None:
+def test_dc_reply_reaches_the_requesting_client() -> None:
     tools = Tools(incarnation=1000)
     first = tools.pass_on(7, Fence(1, "n2", "off"))
     tools.pass_on(8, WaitIdle(2, 1000))
     assert tools.answered(first, "fenced") == [ToClient(7, Done(1, "fenced"))]
 
 
-def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_successor() -> None:
+def test_dc_reply_to_a_previous_controller_is_discarded() -> None:
     """Both requests are the first of their controller; the second tool would be told that its node was fenced."""
     before = Tools(incarnation=1000).pass_on(7, Fence(1, "n2", "off"))
     tools = Tools(incarnation=1200)
@@ -71,8 +71,8 @@ def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_succ
 
 
 @pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, ToClient]), (False, [ToolWrite])])
-def test_a_change_waits_at_the_dc_only_where_every_dc_could_do_that(all_know: bool, effects: list[type]) -> None:
+def test_change_is_delayed_at_the_dc_only_if_all_members_support_it(all_know: bool, effects: list[type]) -> None:
     tools = Tools(incarnation=1000, all_know=all_know)
     request = UpdateAttribute(1, "", "pingd", "100", "reboot", dampen_ms=5000)
-    tools.clients.asked(ClientAsked(7, request, "root", "attrd_updater"), NOW)
+    tools.clients.submit(ClientAsked(7, request, "root", "attrd_updater"), NOW)
     assert [type(effect) for effect in take(tools.outbox)] == effects

@@ -1,11 +1,11 @@
 """The DC acts only on confirmed stops, confirmed fencing and membership that all members have recorded."""
 
 from cib.configuration import node_id
-from cib.typed.status_view import node_states, resource_history
+from cib.typed_views.status_view import node_states, resource_history
 from crmd.messages import UpdateAttribute
 from crmd.peer_messages import NO_TERM, ForwardAnswer, JoinRequest, Offer, Order, Term, decode, encode
 from heartbeat.messages import Transmit
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, running_cluster, three
 
 
@@ -111,7 +111,7 @@ def test_nothing_restarts_while_a_returned_node_with_resources_awaits_its_reset(
     everything_runs_once(cluster)
 
 
-def test_order_is_logged_under_its_own_transition():
+def test_action_request_is_logged_under_its_own_transition():
     """The second member of a group starts after a newer transition has begun for another resource."""
     cluster = Stage("n1", "n2", cib=cib(dummy("slow"), group("g", dummy("b", interval="1s"), dummy("c"))))
     orders = intercept(cluster, Order)

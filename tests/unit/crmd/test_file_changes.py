@@ -1,4 +1,4 @@
-"""Changes of files on all members, and a new key for them, whatever dies in between."""
+"""Cluster-wide file changes and key rotation, including crashes part-way through."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from crmd.client_errors import ClientError
 from crmd.messages import ChangeFiles, Failed, FilesChanged
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.authkeys_editing import CannotChange
-from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.reload import changed_keys
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, FilesTaken, SealWith, TakeFiles
-from lab.simulator.stage import Stage
+from lab.simulator.scripted_cluster import Stage
 from manage.actions.key_rotation import rotate_key
 from tests.unit.crmd.stack import STACK, cib
 
@@ -26,7 +26,7 @@ class Files:
 
     def __init__(self, *names: str) -> None:
         self.data = dict.fromkeys(names, OLD)
-        self.locks = {name: KeyLock() for name in names}
+        self.locks = {name: WrappingKeyPair() for name in names}
         self.broken: dict[str, str] = {}
         self.running: AuthKeys | None = None
         """The keys in use on all nodes, if the files were edited since."""
@@ -101,15 +101,13 @@ def cluster(files: Files) -> Iterator[Stage]:
 def test_a_new_key_replaces_the_old_one_on_all_members(cluster: Stage, files: Files) -> None:
     told: list[str] = []
     assert rotate_key(Tool(cluster, "n2"), told.append) == ()  # type: ignore[arg-type]
-    assert told == ["key 2 is new on n1, n2, n3", "all of them seal with it", "the old keys are gone"]
+    assert told == ["added key 2 on n1, n2, n3", "all members now use the new key", "removed the old keys"]
     assert len(set(files.data.values())) == 1
     assert files.keys("n1").keys.keys() == {2}
     assert files.keys("n1").active.method == "aes256-gcm"
 
 
-def test_a_rotation_that_is_broken_off_leaves_all_in_touch_and_is_finished_by_another(
-    cluster: Stage, files: Files
-) -> None:
+def test_interrupted_rotation_keeps_nodes_connected_and_can_be_completed(cluster: Stage, files: Files) -> None:
     for answers in (1, 2, 3, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2):  # more than the file has room for
         with pytest.raises(KeyboardInterrupt):
             rotate_key(Tool(cluster, "n1", answers), str)  # type: ignore[arg-type]
@@ -119,7 +117,7 @@ def test_a_rotation_that_is_broken_off_leaves_all_in_touch_and_is_finished_by_an
     assert len(files.keys("n1").keys) == 1
 
 
-def test_a_controller_that_dies_at_any_moment_does_no_harm(cluster: Stage, files: Files) -> None:
+def test_controller_crash_at_any_step_is_safe(cluster: Stage, files: Files) -> None:
     """Its executor, messaging layer and files stay: what counts is which of the files were changed."""
     for moment in range(8):
         dc = cluster.acting_dc()
@@ -137,7 +135,7 @@ def test_a_controller_that_dies_at_any_moment_does_no_harm(cluster: Stage, files
         assert len(files.keys("n1").keys) == 1
 
 
-def test_who_is_off_is_named_and_has_the_old_key(cluster: Stage, files: Files) -> None:
+def test_offline_node_is_reported_and_keeps_the_old_key(cluster: Stage, files: Files) -> None:
     cluster.crash_and_view("n3")
     cluster.run(2000)
     cluster.settle()
@@ -146,30 +144,30 @@ def test_who_is_off_is_named_and_has_the_old_key(cluster: Stage, files: Files) -
     assert files.keys("n1").keys.keys() == {2}
 
 
-def test_what_one_member_can_not_do_is_done_nowhere(cluster: Stage, files: Files) -> None:
+def test_change_rejected_by_one_member_is_applied_nowhere(cluster: Stage, files: Files) -> None:
     files.broken["n2"] = "ha.cf:3: error: no such device"
-    with pytest.raises(ClientError, match="nothing was changed anywhere") as caught:
+    with pytest.raises(ClientError, match="no files were changed") as caught:
         Tool(cluster, "n1").change_files(SealWith(1))
     assert caught.value.details == ("n2: ha.cf:3: error: no such device",)
     files.broken.clear()
     files.data["n2"] = b"auth 7\n1 sha1 old\n7 sha1 by-hand\n"
     with pytest.raises(ClientError) as caught:
         Tool(cluster, "n1").change_files(AddNode("n4"))
-    assert caught.value.details == ("n2 would seal with its key 7, which n1, n3 would not have",)
+    assert caught.value.details == ("n2 would use key 7 in authkeys, but that key would be missing on n1, n3",)
 
 
-def test_a_member_that_can_not_change_its_files_is_waited_for_by_nobody(cluster: Stage) -> None:
+def test_member_without_support_for_file_changes_is_not_awaited(cluster: Stage) -> None:
     cluster.take_files = None
     cluster.kill_controller("n2")
     cluster.run(3000)
     cluster.settle()
-    with pytest.raises(ClientError, match="of a version that can do it"):
+    with pytest.raises(ClientError, match="a version that supports"):
         Tool(cluster, "n1").change_files(None)
 
 
 def test_a_key_replaced_in_all_files_is_not_applied_as_a_side_effect(cluster: Stage, files: Files) -> None:
     files.running = files.keys("n1")
     files.data = dict.fromkeys(files.data, b"auth 1\n1 sha1 new\n")
-    with pytest.raises(ClientError, match="nothing was changed anywhere") as caught:
+    with pytest.raises(ClientError, match="no files were changed") as caught:
         Tool(cluster, "n1").change_files(AddNode("n4"))
     assert "on n1 would disconnect it from n2, n3" in caught.value.details[0]

@@ -1,4 +1,4 @@
-"""Programs find the CIB in Pacemaker's directory, and only what somebody put there on purpose is taken from it."""
+"""The CIB is mirrored to Pacemaker's directory. Only a deliberately restored file is imported from there."""
 
 from __future__ import annotations
 
@@ -11,7 +11,15 @@ import pytest
 from cib.schema import validate
 from cib.store import Store
 from crmd.corosync_conf import PLACED
-from crmd.pacemaker_files import DIRECTORY, REFUSED, SIGNATURE, give_back, open_store, show, take_over
+from crmd.pacemaker_cib_mirror import (
+    DIRECTORY,
+    REFUSED,
+    SIGNATURE,
+    open_store,
+    restore_originals,
+    take_over,
+    update_mirror,
+)
 
 PACEMAKERS = {"cib.xml": b"<theirs/>", "cib.xml.sig": b"0", "cib-0.raw": b"<older/>", "cib.last": b"1"}
 
@@ -41,7 +49,7 @@ class Machine:
 
     def start(self) -> Store:
         store = open_store(self.root, self.ours, validate)
-        show(self.root, self.ours)
+        update_mirror(self.root, self.ours)
         return store
 
     def runs(self) -> tuple[str, int]:
@@ -62,7 +70,7 @@ def machine(tmp_path: Path) -> Machine:
     return Machine(tmp_path)
 
 
-def test_the_configuration_and_its_archives_are_there_and_pacemakers_come_back(machine: Machine) -> None:
+def test_cib_and_archives_are_mirrored_and_original_files_are_restored(machine: Machine) -> None:
     before = machine.files()
     machine.start()
     shown = machine.theirs / "cib.xml"
@@ -71,14 +79,14 @@ def test_the_configuration_and_its_archives_are_there_and_pacemakers_come_back(m
     assert [content for name, content in machine.files().items() if name.endswith(".raw")] == []
     shutil.copy(machine.ours / "cib-0.raw", machine.ours / "cib-10.raw")
     (machine.ours / "cib-0.raw").rename(machine.ours / "cib-7.raw")
-    show(machine.root, machine.ours)
+    update_mirror(machine.root, machine.ours)
     assert sorted(machine.files()) == ["cib-7.raw", "cib.xml", SIGNATURE, "shadow.mine"], "all but the present one"
-    give_back(machine.root)
+    restore_originals(machine.root)
     assert machine.files() == before
     assert os.listdir(machine.theirs.parent) == ["cib"]
 
 
-def test_a_machine_that_is_no_node_keeps_its_files(machine: Machine) -> None:
+def test_files_are_preserved_on_a_machine_that_is_not_a_node(machine: Machine) -> None:
     machine.mark.unlink()
     machine.restore(document("theirs", 9))
     before = machine.files()
@@ -87,7 +95,7 @@ def test_a_machine_that_is_no_node_keeps_its_files(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(("epoch", "taken_as"), [(4, 6), (5, 6), (9, 9)])
-def test_what_was_restored_is_the_next_version_once(machine: Machine, epoch: int, taken_as: int) -> None:
+def test_restored_cib_is_imported_once_as_the_next_version(machine: Machine, epoch: int, taken_as: int) -> None:
     machine.start()
     machine.restore(document("first", epoch))
     assert machine.runs() == ("first", taken_as)
@@ -102,7 +110,7 @@ def test_a_machine_that_never_ran_can_be_restored(machine: Machine) -> None:
     assert machine.runs() == ("saved", 3)
 
 
-def test_neither_pacemakers_old_file_nor_a_copy_that_is_behind_is_taken(machine: Machine) -> None:
+def test_old_pacemaker_cib_and_stale_mirror_are_not_imported(machine: Machine) -> None:
     machine.restore(document("pacemakers", 9))
     assert machine.runs() == ("now", 5)
     (machine.theirs / "cib.xml").write_text(document("behind", 4))
@@ -110,7 +118,7 @@ def test_neither_pacemakers_old_file_nor_a_copy_that_is_behind_is_taken(machine:
 
 
 @pytest.mark.parametrize("text", ["", "<cib", document("x", 9).replace('class="ocf"', "")])
-def test_what_is_no_configuration_changes_nothing_and_is_kept(machine: Machine, text: str) -> None:
+def test_invalid_cib_is_ignored_and_preserved(machine: Machine, text: str) -> None:
     machine.start()
     machine.restore(text)
     assert [note.level for note in machine.start().notes] == ["error"]
@@ -118,7 +126,7 @@ def test_what_is_no_configuration_changes_nothing_and_is_kept(machine: Machine, 
     assert machine.files()[REFUSED] == text.encode()
 
 
-def test_a_link_of_the_directorys_owner_is_neither_read_nor_written_through(machine: Machine) -> None:
+def test_symlink_from_the_directory_owner_is_not_followed(machine: Machine) -> None:
     machine.start()
     other = machine.root / "other"
     other.write_text(document("linked", 9))
@@ -142,15 +150,15 @@ def test_an_interruption_loses_none_of_pacemakers_files(machine: Machine, renami
     with monkeypatch.context() as patched:
         patched.setattr(os, "rename", until_the_power_goes)
         with pytest.raises(OSError, match="no power"):
-            (take_over(machine.root), give_back(machine.root))
+            (take_over(machine.root), restore_originals(machine.root))
     assert machine.runs() == ("now", 5)
-    give_back(machine.root)
+    restore_originals(machine.root)
     assert machine.files() == before
 
 
-def test_a_directory_that_is_a_link_is_left_alone(machine: Machine) -> None:
+def test_symlinked_directory_is_not_modified(machine: Machine) -> None:
     before = machine.files()
     machine.theirs.symlink_to(machine.theirs.rename(machine.root / "elsewhere"))
     assert machine.runs() == ("now", 5)
-    give_back(machine.root)
+    restore_originals(machine.root)
     assert machine.files() == before

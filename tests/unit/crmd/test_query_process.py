@@ -1,4 +1,4 @@
-"""What an XPath of anybody's takes, and who has to wait for it: never the controller's event loop."""
+"""Client XPath expressions run in a resource-limited process, so they cannot block the controller."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
-from crmd.asker import Asker
 from crmd.messages import ApplyCib, CibContent, ClientReply, ClientRequest, Done, Failed, QueryCib, QueryNode
+from crmd.request_origin import Requester
 from crmd.serving import api as client_api
 from crmd.serving.api import ClientApi
-from crmd.serving.query_process import QueryProcesses, QueryTookTooMuch
+from crmd.serving.xpath_query_process import QueryLimitExceeded, QueryProcesses
 from crmd.wire import decode_reply, encode
-from ipc import unix
+from ipc.transport import unix_sockets
 
 ELEMENTS = 2000
 DOCUMENT = b"<cib>" + b"".join(b'<a id="x%d"/>' % number for number in range(ELEMENTS)) + b"</cib>"
@@ -38,7 +38,7 @@ def answered(query: Request, **limits: float) -> bytes:
     return asyncio.run(ask())
 
 
-def test_the_answer_is_that_of_the_event_loop() -> None:
+def test_result_matches_in_process_evaluation() -> None:
     query = Request("query", xpath=LONGER)
     assert answered(query) == read(Document.from_bytes(DOCUMENT), query, Subject("")) == b'<a id="x7"/>'
     with pytest.raises(CibError, match="//b matches nothing") as caught:
@@ -46,20 +46,22 @@ def test_the_answer_is_that_of_the_event_loop() -> None:
     assert caught.value.rc == 105
 
 
-def test_what_takes_too_long_is_given_up_and_says_what_was_exceeded() -> None:
-    with pytest.raises(QueryTookTooMuch, match=r"took more than 0\.2 s of processor time, and was given up") as caught:
+def test_slow_query_is_cancelled_and_names_the_limit() -> None:
+    with pytest.raises(
+        QueryLimitExceeded, match=r"took more than 0\.2 s of processor time and was cancelled"
+    ) as caught:
         answered(Request("query", xpath=FOR_EVER), processor_s_max=0.2)
     assert caught.value.rc == 124
 
 
-def test_what_takes_too_much_memory_is_given_up() -> None:
+def test_query_over_the_memory_limit_is_cancelled() -> None:
     program = "import time; x = bytearray(300_000_000); time.sleep(600)"
 
     async def ask() -> None:
         processes = QueryProcesses(memory_max=100 << 20, command=[sys.executable, "-c", program])
         await processes.answer(Request("query", xpath="//a"), "", DOCUMENT)
 
-    with pytest.raises(QueryTookTooMuch, match=r"took more than 10\d MiB of memory"):
+    with pytest.raises(QueryLimitExceeded, match=r"took more than 10\d MiB of memory"):
         asyncio.run(ask())
 
 
@@ -69,7 +71,7 @@ def test_a_process_that_dies_is_an_error() -> None:
             Request("query"), "", DOCUMENT
         )
 
-    with pytest.raises(CibError, match="ended with exit code 3"):
+    with pytest.raises(CibError, match="exited with status 3"):
         asyncio.run(ask())
 
 
@@ -96,17 +98,17 @@ class Node:
     def version(self) -> tuple[int, int, int]:
         return (0, 1, 0)
 
-    def run(self, scenario: Callable[[Callable[[], Awaitable[unix.Connection]]], Awaitable[None]]) -> None:
+    def run(self, scenario: Callable[[Callable[[], Awaitable[unix_sockets.Connection]]], Awaitable[None]]) -> None:
         """Let clients connect."""
 
         async def live() -> None:
             self._api = ClientApi(self, self._ask, self._none, lambda error: pytest.fail(str(error)))
             async with await self._api.listen(self._socket):
-                await scenario(lambda: unix.connect(self._socket))
+                await scenario(lambda: unix_sockets.connect(self._socket))
 
         asyncio.run(live())
 
-    def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
+    def _ask(self, client: int, request: ClientRequest, user: str, asker: Requester) -> None:
         self.handed_over.append(request)
         self._api.answer(client, Done(request.id))
 
@@ -114,7 +116,7 @@ class Node:
         return ()
 
 
-async def reply(connection: unix.Connection, request: ClientRequest) -> ClientReply:
+async def reply(connection: unix_sockets.Connection, request: ClientRequest) -> ClientReply:
     connection.send(encode(request))
     payload = await connection.receive()
     assert payload is not None
@@ -122,12 +124,12 @@ async def reply(connection: unix.Connection, request: ClientRequest) -> ClientRe
 
 
 @pytest.mark.slow
-def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_query_does_not_block_other_clients(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_api, "QueryProcesses", partial(QueryProcesses, processor_s_max=2.0))
-    monkeypatch.setattr("crmd.serving.query_process.ELAPSED_S_MAX", 900.0)
+    monkeypatch.setattr("crmd.serving.xpath_query_process.ELAPSED_S_MAX", 900.0)
     node = Node(tmp_path)
 
-    async def scenario(connect: Callable[[], Awaitable[unix.Connection]]) -> None:
+    async def scenario(connect: Callable[[], Awaitable[unix_sockets.Connection]]) -> None:
         reader, other = await connect(), await connect()
         waiting = asyncio.create_task(reply(reader, QueryCib(1, FOR_EVER)))
         answers = 0
@@ -146,10 +148,10 @@ def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: p
     assert set(node.here) == {"//a[@id='x7']"}
 
 
-def test_a_change_by_such_an_expression_is_refused_before_anybody_carries_it_out(tmp_path: Path) -> None:
+def test_write_with_an_expensive_xpath_is_rejected_before_execution(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
-    async def scenario(connect: Callable[[], Awaitable[unix.Connection]]) -> None:
+    async def scenario(connect: Callable[[], Awaitable[unix_sockets.Connection]]) -> None:
         tool = await connect()
         for request in (
             ApplyCib(1, (Request("delete", xpath="//b"), Request("delete", xpath=FOR_EVER))),

@@ -1,14 +1,14 @@
-"""Stand-ins for tests of a part that has to be given those for remote machines, where there are none."""
+"""Placeholder remote-node dependencies for component tests that use no remote nodes."""
 
 from unittest.mock import Mock
 
-from crmd.dc.remote.routes import Routes
-from crmd.member.connections import Connections
+from crmd.dc.remote.action_routing import Routes
+from crmd.member.remote_connections import Connections
 
 
 def no_connections():
     histories = Mock(states=lambda: ())
-    return Mock(Connections, histories=histories, names=lambda: (), in_flight=lambda: (), takes=lambda _order: False)
+    return Mock(Connections, histories=histories, names=lambda: (), in_flight=lambda: (), handles=lambda _order: False)
 
 
 def no_routes():

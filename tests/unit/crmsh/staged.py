@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import msgspec
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica
@@ -29,12 +29,12 @@ from crmd.messages import (
 )
 from crmd.serving import dry_runs
 from crmd.wire import decode_request, encode
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from ipc import exit_codes
-from lab.simulator.stage import Stage
-from manage.backend import LiveBackend
+from lab.simulator.scripted_cluster import Stage
+from manage.cib_backend import LiveBackend
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
 
@@ -129,7 +129,7 @@ def crm(cluster: Stage, *lines: str, node: str = "n1", user: str = "", unknown=(
     out, err = io.StringIO(), io.StringIO()
     backend = backend_of(cluster, node, user, tell=partial(print, file=err), unknown=unknown)
     session = ShellSession(backend, display="plain", out_stream=out, err_stream=err, path=[LEVEL], **options)
-    with patch("crmsh.caller.opening.live_backend", lambda *_: backend):
+    with patch("crmsh.invocation.cib_selection.live_backend", lambda *_: backend):
         for line in lines:
             run_line(session, line)
         leave_all(session)

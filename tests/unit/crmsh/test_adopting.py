@@ -1,4 +1,4 @@
-"""What is made of the files of Corosync and Pacemaker, and what is refused."""
+"""Tests for adopting a Corosync and Pacemaker cluster: file conversion and preflight checks."""
 
 import re
 from pathlib import Path
@@ -9,24 +9,24 @@ import pytest
 from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
-from cib.values.other_manager_mark import OTHER_MANAGER, from_text
-from crmsh.levels.confirmations import refuse_file
+from cib.values.other_manager_attribute import OTHER_MANAGER, from_text
+from crmsh.levels.confirmations import require_live_cib
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
-from host.adopting import cib_secrets, from_pacemaker, handed_tickets, unit_settings
-from host.adopting.converting import our_authkeys, our_cib, our_ha_cf
-from host.adopting.corosync_conf import read_corosync_conf
-from host.adopting.from_pacemaker import their_configuration
-from host.adopting.objections import Sbd, objections
+from host.adoption import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
+from host.adoption.config_conversion import our_authkeys, our_cib, our_ha_cf
+from host.adoption.corosync_conf import read_corosync_conf
+from host.adoption.from_pacemaker import configuration_for_pacemaker
+from host.adoption.preflight import Sbd, objections
+from host.joining.config_file_transfer import FROM_PACEMAKER
 from host.joining.messages import File, Interface
-from host.joining.node_files import FROM_PACEMAKER
-from ipc.directories import NodeDirectories
-from ipc.secret_files import read_secret
+from ipc.access.secret_files import read_secret
+from ipc.files.node_directories import NodeDirectories
 from lrmd.systemd import drop_in
-from manage.backend import BackendError
+from manage.cib_backend import BackendError
+from manage.common.tool_error import Failure
 from manage.configuration.verify import verify_cib
-from manage.ground.failure import Failure
 from manage.tickets import change, tickets
 
 CONF = """\
@@ -94,12 +94,12 @@ def test_ha_cf_has_every_node_on_every_link():
     ("changed", "told"),
     [
         (CONF.replace("ring0_addr: 10.0.0.1", "ring0 10.0.0.1"), "corosync.conf:12: 'ring0 10.0.0.1'"),
-        (CONF + "}\n", "'}' without a section"),
-        (CONF.removesuffix("}\n"), "the section 'quorum' has no end"),
+        (CONF + "}\n", "unmatched '}'"),
+        (CONF.removesuffix("}\n"), "the section 'quorum' is not closed"),
         ("totem {\n}\n", "there is no nodelist"),
     ],
 )
-def test_a_file_that_is_no_corosync_conf_is_refused_at_its_place(changed, told):
+def test_invalid_corosync_conf_is_rejected_with_the_error_location(changed, told):
     with pytest.raises(Failure, match=told.replace("(", r"\(")):
         read_corosync_conf(changed, "corosync.conf")
 
@@ -115,7 +115,7 @@ WITHOUT_NODES = "totem {\n    cluster_name: shop\n}\n"
 
 @pytest.mark.parametrize("conf", [WITHOUT_IDS, WITHOUT_NODES], ids=["ids", "nodes"])
 @pytest.mark.parametrize("keys", ["", "totem.pg.mrp.srp."], ids=["3", "2"])
-def test_what_the_file_leaves_to_corosync_is_asked_of_it(conf, keys):
+def test_values_missing_from_the_file_are_read_from_running_corosync(conf, keys):
     asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format(keys))
     whole = read_corosync_conf(CONF, "corosync.conf", lambda: pytest.fail("the file says all"))
     names = {"1": "a", "2": "b"}
@@ -124,24 +124,24 @@ def test_what_the_file_leaves_to_corosync_is_asked_of_it(conf, keys):
 
 
 @pytest.mark.parametrize("conf", [WITHOUT_IDS, WITHOUT_NODES], ids=["ids", "nodes"])
-def test_a_node_that_corosync_has_not_met_is_not_left_behind(conf):
+def test_node_unknown_to_running_corosync_is_not_silently_dropped(conf):
     asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format("").splitlines()[0])
     (found,) = objections(asked, theirs().section("configuration"), "a", None)
-    assert "which address b has" in found.text
+    assert "cannot determine the address of b" in found.text
 
 
-def test_every_node_makes_the_same_key_and_another_cluster_another_one():
+def test_derived_key_is_equal_across_nodes_and_differs_between_clusters():
     assert our_authkeys(b"k" * 256, "shop") == our_authkeys(b"k" * 256, "shop") != our_authkeys(b"k" * 256, "bank")
 
 
-def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
+def test_adopted_cib_starts_in_maintenance_and_keeps_agent_attributes():
     ours = our_cib(theirs())
     assert [report for report in verify_cib(ours) if report.code.startswith("schema.")] == []
     marks = {node.uname: from_text(node.attributes[OTHER_MANAGER]) for node in nodes(Document.from_bytes(ours))}
     assert marks == {"a": {"master-db": "10"}, "b": {}}
     assert b"dc-version" not in ours
     assert b'name="maintenance-mode" value="true"' in ours
-    back = their_configuration(Document.from_bytes(ours), theirs()).to_disk_bytes()
+    back = configuration_for_pacemaker(Document.from_bytes(ours), theirs()).to_disk_bytes()
     assert b'name="dc-version" value="2.1.5"' in back
     assert OTHER_MANAGER.encode() not in back
     assert b'<primitive id="db"' in back
@@ -168,49 +168,50 @@ def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
         ),
     ],
 )
-def test_what_lives_on_corosync_is_refused_with_the_reason(resource, told):
+def test_resources_that_require_corosync_are_rejected_with_a_reason(resource, told):
     configuration = theirs(resource).section("configuration")
     (found,) = objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", None)
     assert told in found.text
 
 
-def test_a_quorum_device_sbd_and_a_machine_of_another_name_are_refused():
+def test_quorum_device_sbd_and_host_name_mismatch_are_rejected():
     conf = read_corosync_conf(
         CONF.removesuffix("}\n") + "    device {\n        model: net\n    }\n}\n", "corosync.conf"
     )
     found = list(objections(conf, theirs().section("configuration"), "x", Sbd(has_disks=True, watches_cluster=True)))
-    assert [each.text.split()[0] for each in found] == ["the", "sbd", "this"]
+    for finding, subject in zip(found, ("quorum device", "sbd", "host name"), strict=True):
+        assert subject in finding.text
 
 
-def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkeypatch):
+def test_failed_adoption_leaves_pacemaker_running(tmp_path, monkeypatch):
     """Not in maintenance, in which nobody would look after the services; and the next node may be the first."""
     done = []
-    for name in ("set_option", "forget_option", "wait_until_idle", "stop", "start", "unmark"):
+    for name in ("set_option", "delete_option", "wait_until_idle", "stop", "start", "unmark"):
         monkeypatch.setattr(
-            from_pacemaker.other_manager, name, lambda *words, name=name, **_: done.append((name, *words))
+            from_pacemaker.pacemaker_control, name, lambda *words, name=name, **_: done.append((name, *words))
         )
-    monkeypatch.setattr(from_pacemaker.other_manager, "enabled", lambda: ("pacemaker",))
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "enabled", lambda: ("pacemaker",))
     monkeypatch.setattr(from_pacemaker, "_files", lambda *_: [File("config", "ha.cf", b"node a\n", 0o644)])
-    monkeypatch.setattr(from_pacemaker.machine, "release", list)
-    monkeypatch.setattr(from_pacemaker.other_manager, "read_cib", theirs)
-    monkeypatch.setattr(unit_settings, "CARRIED", tmp_path / "carried/adopted.conf")
+    monkeypatch.setattr(from_pacemaker.system_setup, "release", list)
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "read_cib", theirs)
+    monkeypatch.setattr(systemd_settings, "CARRIED", tmp_path / "carried/adopted.conf")
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
 
     def fail() -> None:
         raise Failure(1, "there is no room")
 
-    monkeypatch.setattr(from_pacemaker.machine, "claim", fail)
-    monkeypatch.setattr(from_pacemaker.service, "stop", lambda: None)
-    monkeypatch.setattr(from_pacemaker.service, "enable", lambda wanted=True: True)
+    monkeypatch.setattr(from_pacemaker.system_setup, "claim", fail)
+    monkeypatch.setattr(from_pacemaker.node_service_control, "stop", lambda: None)
+    monkeypatch.setattr(from_pacemaker.node_service_control, "enable", lambda wanted=True: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
-    before = from_pacemaker.Theirs(read_corosync_conf(CONF, "corosync.conf"), b"k" * 256, theirs())
+    before = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "corosync.conf"), b"k" * 256, theirs())
     with pytest.raises(Failure, match="no room"):
         from_pacemaker.adopt(before, directories, lambda text: None)
     assert not (directories.config / "ha.cf").exists()
     assert not (directories.state / FROM_PACEMAKER).exists(), "there is nothing to go back from"
     assert done[-4:] == [
         ("start", ("pacemaker",)),
-        ("forget_option", from_pacemaker.BEGUN),
+        ("delete_option", from_pacemaker.FIRST_NODE_OPTION),
         ("unmark",),
         ("set_option", "maintenance-mode", "false"),
     ]
@@ -221,7 +222,7 @@ def test_booth_is_not_refused():
     assert list(objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", None)) == []
 
 
-def test_names_of_hosts_become_the_addresses_that_are_no_loopback():
+def test_host_names_resolve_to_non_loopback_addresses():
     conf = read_corosync_conf(CONF.replace("10.0.0.1", "a").replace("10.0.0.2", "b"), "corosync.conf")
     hosts = {"a": ("127.0.1.1", "10.0.0.1"), "b": ("10.0.0.2",)}
     assert "ucast eth0 10.0.0.2\n" in our_ha_cf(conf, {}, "a", LINKS, lambda name: hosts.get(name, (name,)))
@@ -230,30 +231,30 @@ def test_names_of_hosts_become_the_addresses_that_are_no_loopback():
         our_ha_cf(conf, {}, "a", LINKS, lambda name: hosts.get(name, (name,)))
 
 
-def test_other_ways_to_count_votes_are_known():
+def test_alternative_quorum_options_are_recognised():
     conf = CONF.replace("nodeid: 2", "nodeid: 2\nquorum_votes: 2").replace(
         "provider:", "auto_tie_breaker: 1\nprovider:"
     )
     assert read_corosync_conf(conf, "corosync.conf").of_votes == ("auto_tie_breaker", "quorum_votes")
 
 
-def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monkeypatch):
-    monkeypatch.setattr(cib_secrets, "OF_PACEMAKER", tmp_path / "theirs")
+def test_secrets_are_read_as_pacemaker_does_and_signed_on_rollback(tmp_path, monkeypatch):
+    monkeypatch.setattr(cib_secrets, "PACEMAKER_SECRETS", tmp_path / "theirs")
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
-    cib_secrets.give_back({"db/password": b"abc"})
+    cib_secrets.write_pacemaker_secrets({"db/password": b"abc"})
     assert (tmp_path / "theirs/db/password.sign").read_text() == "900150983cd24fb0d6963f7d28e17f72\n"
     assert (tmp_path / "theirs/db/password").stat().st_mode & 0o077 == 0
     (tmp_path / "theirs/db/password").write_text(" a b \nmore\n")
-    from_pacemaker.JoinFiles(directories).put(cib_secrets.our_files(cib_secrets.of_pacemaker()))
+    from_pacemaker.JoinFiles(directories).put(cib_secrets.our_files(cib_secrets.read_pacemaker_secrets()))
     assert read_secret(directories, "db", "password") == " a b"
-    assert cib_secrets.of_ours(directories) == {"db/password": b" a b"}
-    assert len(list(cib_secrets.against_going_back({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
+    assert cib_secrets.read_own_secrets(directories) == {"db/password": b" a b"}
+    assert len(list(cib_secrets.rollback_objections({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
     needs = '<instance_attributes id="i"><nvpair id="n" name="key" value="lrm://"/></instance_attributes>'
-    (told,) = cib_secrets.missing(theirs(DB.format("Dummy", needs)), cib_secrets.of_pacemaker())
-    assert "no value for key of db" in told
+    (told,) = cib_secrets.missing(theirs(DB.format("Dummy", needs)), cib_secrets.read_pacemaker_secrets())
+    assert "cannot run db, because the secret parameter key is missing" in told
 
 
-def test_a_ticket_is_brought_again_only_where_it_has_changed():
+def test_ticket_is_transferred_again_only_if_changed():
     old, new = theirs(), theirs()
 
     def switch(document, name, granted):
@@ -261,32 +262,34 @@ def test_a_ticket_is_brought_again_only_where_it_has_changed():
 
     def a_node_comes():
         left = old.copy()
-        apply_requests(old, handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(left))))
-        apply_requests(new, handed_tickets.merging(handed_tickets.bringing(left, new)))
+        apply_requests(
+            old, ticket_transfer.merge_requests(ticket_transfer.status_with_marks(ticket_transfer.marks(left)))
+        )
+        apply_requests(new, ticket_transfer.merge_requests(ticket_transfer.changes_to_transfer(left, new)))
 
     for name in ("A", "B", "C"):
         switch(old, name, "true")
     a_node_comes()
-    assert handed_tickets.granted(new) == ["A", "B", "C"]
+    assert ticket_transfer.granted(new) == ["A", "B", "C"]
     switch(old, "A", "false")
     switch(new, "B", "false")
     a_node_comes()
-    assert handed_tickets.granted(new) == ["C"]
-    assert handed_tickets.HANDED not in tickets(new.root)["A"].attributes
+    assert ticket_transfer.granted(new) == ["C"]
+    assert ticket_transfer.HANDED not in tickets(new.root)["A"].attributes
 
 
 @pytest.fixture
 def unit_files(tmp_path, monkeypatch):
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
-    monkeypatch.setattr(unit_settings, "ENVIRONMENTS", (tmp_path / "default",))
+    monkeypatch.setattr(systemd_settings, "ENVIRONMENTS", (tmp_path / "default",))
     return tmp_path
 
 
 WEB = '<primitive id="web" class="systemd" type="web"/><primitive id="old" class="lsb" type="old"/>'
 
 
-def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files):
+def test_pacemaker_unit_overrides_are_carried_over_or_reported(unit_files):
     for name, text in {
         "pacemaker.service.d/sap.conf": (
             "[Unit]\nDescription=x\n# After=no.service\nAfter=sap.service web.service \\\n corosync.service\n"
@@ -299,27 +302,28 @@ def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files
     }.items():
         (unit_files / name).parent.mkdir(exist_ok=True)
         (unit_files / name).write_text(text)
-    found = unit_settings.of_pacemaker(theirs(WEB))
+    found = systemd_settings.read_pacemaker_settings(theirs(WEB))
     assert found.unit == ("RequiresMountsFor=/srv", "After=sap.service", "After=multipathd.service")
     assert found.service == (
         "LimitNOFILE=9",
         f"EnvironmentFile=-{unit_files}/default",
         'Environment="PACEKEEPER_KEEP=https_proxy"',
     )
-    assert [each.split()[1] for each in found.left] == ["TimeoutStopSec=", "ExecStartPre=", "PCMK_node_start_state"]
+    for notice, setting in zip(found.left, ("TimeoutStopSec=", "ExecStartPre=", "PCMK_node_start_state"), strict=True):
+        assert setting in notice
 
 
-def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_files):
+def test_unit_rollback_uses_only_commands_that_the_service_manager_supports(unit_files):
     for unit in ("web.service", "old.service"):
         drop_in.provide(unit)
-    unit_settings.leave_units(to_pacemaker=theirs(WEB))
+    systemd_settings.release_resource_units(to_pacemaker=theirs(WEB))
     assert drop_in.units() == ["web.service"]
     assert "Before=pacemaker.service" in drop_in.path_of("web.service").read_text()
-    unit_settings.leave_units()
+    systemd_settings.release_resource_units()
     assert drop_in.units() == []
 
 
-def test_a_trial_needs_no_cluster_until_it_reads():
+def test_dry_run_needs_no_cluster_until_it_reads():
     class NoCluster:
         name, live = "live", True
 
@@ -327,8 +331,8 @@ def test_a_trial_needs_no_cluster_until_it_reads():
             raise BackendError(102, "cannot reach the cluster on this node")
 
     trial = DryRunBackend(NoCluster())
-    refuse_file(SimpleNamespace(backend=trial))
-    assert trial.lines() == ["nothing was changed"]
+    require_live_cib(SimpleNamespace(backend=trial))
+    assert trial.take_report()[1] == "nothing was changed"
     with pytest.raises(BackendError, match="cannot reach"):
         trial.read()
 
@@ -341,7 +345,7 @@ def links_of(conf, **resolve):
     return [(link.device, link.address) for link in parse_ha_cf(text.encode(), Path("ha.cf"), "a").config.links]
 
 
-def test_rings_of_ipv6_become_links():
+def test_ipv6_rings_become_links():
     conf = CONF.replace("10.0.0.", "FD00:0::").replace("10.1.0.1", "fe80::1%eth1").replace("10.1.0.2", "fe80::2%ens3")
     assert links_of(conf) == [("eth0", "fd00::1"), ("eth1", "fe80::1"), ("eth0", "fd00::2"), ("eth1", "fe80::2")]
     with pytest.raises(Failure, match=r"has '10\.0\.0\.2' for b: expected an IPv6 address"):
@@ -349,7 +353,7 @@ def test_rings_of_ipv6_become_links():
 
 
 @pytest.mark.parametrize(("setting", "address"), [("", "10.0.0.2"), ("ip_version: ipv6", "fd00::2")])
-def test_of_names_with_both_families_ipv4_is_taken_unless_corosync_must_not(setting, address):
+def test_dual_stack_names_use_ipv4_unless_corosync_conf_excludes_it(setting, address):
     conf = CONF.replace("10.0.0.1", "a").replace("10.0.0.2", "b").replace("transport: knet", setting)
     hosts = {"a": ("10.0.0.1", "fd00::1"), "b": ("10.0.0.2", "fd00::2")}
     assert links_of(conf, resolve=lambda name: hosts.get(name, (name,)))[2] == ("eth0", address)

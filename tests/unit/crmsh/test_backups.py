@@ -1,4 +1,4 @@
-"""What a backup holds, what is refused, and what a restore makes of it on one machine."""
+"""Tests for backup contents, archive validation and restoring a single node."""
 
 import gzip
 import io
@@ -15,29 +15,29 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from crmsh.levels import cluster_backup
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from heartbeat.config.engine import keep_engine, kept_engine
-from heartbeat.crypto.datagram_seal import DatagramSealer
+from heartbeat.config.cluster_stack import record_engine, recorded_engine
+from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, restoring, survivors, taking
+from host.backups import archive, creation, restoring, running_node_detection
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
-from host.backups.fitting import fitted
+from host.backups.restore_plan import plan_restore
 from host.corosync.node_list import new_conf, with_node
-from host.joining import joining_node, service
+from host.install import compatibility_units
+from host.joining import new_node_client, node_service_control
+from host.joining.config_file_transfer import JoinFiles
 from host.joining.messages import Interface, Machine
-from host.joining.node_files import JoinFiles
-from host.placing import stand_ins
-from ipc.directories import NodeDirectories
-from manage.backend import BackendError, FileBackend
-from manage.configuration.plan import plan_of
+from ipc.files.node_directories import NodeDirectories
+from manage.cib_backend import BackendError, FileBackend
+from manage.common.tool_error import Failure
+from manage.configuration.predicted_actions import plan_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.ground.failure import Failure
-from manage.importing import placing
-from manage.importing.formats import propose
-from manage.importing.proposal import Source
+from manage.importers import apply
+from manage.importers.format_detection import propose
+from manage.importers.proposal import Source
 
 HERE = os.uname().nodename
 KEYS = b"auth 1\n1 sha256 a-secret-of-this-test\n"
@@ -108,23 +108,23 @@ def old(tmp_path: Path) -> Path:
 def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Nothing is started or stopped on this machine; the list says what would have been."""
     done: list[str] = []
-    monkeypatch.setattr(service, "start", lambda: done.append("start"))
-    monkeypatch.setattr(service, "stop", lambda: done.append("stop"))
-    monkeypatch.setattr(service, "run_program", lambda command: done.append(" ".join(command)))
-    monkeypatch.setattr(joining_node, "release_unit", lambda: None)
-    monkeypatch.setattr(restoring.processes, "stop", lambda: done.append("stop corosync"))
-    monkeypatch.setattr(restoring.processes, "follow_device", lambda: None)
+    monkeypatch.setattr(node_service_control, "start", lambda: done.append("start"))
+    monkeypatch.setattr(node_service_control, "stop", lambda: done.append("stop"))
+    monkeypatch.setattr(node_service_control, "run_program", lambda command: done.append(" ".join(command)))
+    monkeypatch.setattr(new_node_client, "release_unit", lambda: None)
+    monkeypatch.setattr(restoring.service_control, "stop", lambda: done.append("stop corosync"))
+    monkeypatch.setattr(restoring.service_control, "sync_qdevice", lambda: None)
     return done
 
 
-def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_path: Path, no_systemd) -> None:
-    stand_ins.place(old)
-    saved = from_bytes(to_bytes(taking.take(Document.from_bytes(CIB), directories(old), old)), "file")
+def test_restore_recreates_exactly_the_files_that_the_cluster_needs(old: Path, tmp_path: Path, no_systemd) -> None:
+    compatibility_units.place(old)
+    saved = from_bytes(to_bytes(creation.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert saved.origin.tickets == ("site",)
     new = tmp_path / "new"
-    node = fitted(replace(saved, origin=SMALL.origin), machine(), {}, "file")
+    node = plan_restore(replace(saved, origin=SMALL.origin), machine(), {}, "file")
     restoring.restore(node.files, saved.origin, directories(new), print, new)
-    JoinFiles(directories(new)).keep()
+    JoinFiles(directories(new)).commit()
 
     back = files_of(new)
     assert b"ticket_state" not in back.pop("var/lib/pacekeeper/cib/cib.xml")
@@ -135,8 +135,11 @@ def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_p
 
 
 def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: Path, no_systemd, monkeypatch) -> None:
-    node = fitted(
-        replace(taking.take(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin), machine(), {}, ""
+    node = plan_restore(
+        replace(creation.create_backup(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin),
+        machine(),
+        {},
+        "",
     )
     (old / "usr/local/lib/pager").write_text("newer")
     (old / "etc/ha.d/authkeys").write_text("another")
@@ -147,13 +150,13 @@ def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: 
         assert (old / "etc/ha.d/authkeys").read_bytes() == KEYS
         raise Failure(1, "it does not start")
 
-    monkeypatch.setattr(service, "start", fail)
+    monkeypatch.setattr(node_service_control, "start", fail)
     with pytest.raises(Failure, match="it does not start"):
         restoring.restore(node.files, SMALL.origin, directories(old), print, old)
     assert (files_of(old), sorted(old.rglob("*"))) == before
 
 
-def test_a_restored_cluster_starts_nothing_and_fences_nobody_whatever_its_configuration_says() -> None:
+def test_restored_cluster_never_starts_resources_or_fences_nodes() -> None:
     def plan(cib: bytes) -> str:
         one = f'<node_state id="1" uname="{HERE}" in_ccm="true" crmd="online" join="member" expected="member"/>'
         head = Document.from_bytes(cib).to_disk_bytes().replace(b"<cib ", b'<cib have-quorum="1" dc-uuid="1" ')
@@ -161,47 +164,51 @@ def test_a_restored_cluster_starts_nothing_and_fences_nobody_whatever_its_config
 
     assert "start own" in plan(CIB)
     assert "fence n2" in plan(CIB)
-    restored = content(fitted(SMALL, machine(), {}, "file").files, "cib/cib.xml")
+    restored = content(plan_restore(SMALL, machine(), {}, "file").files, "cib/cib.xml")
     assert plan(restored) == ""
     assert Document.from_bytes(restored).version.admin_epoch == 1
 
 
-def test_links_follow_new_addresses_and_other_names_of_interfaces() -> None:
+def test_links_are_updated_for_new_addresses_and_interface_names() -> None:
     there = machine("n2", Interface("ens3", "10.0.1.2", 24, 1500))
-    assert "no such interface" in fitted(SMALL, there, {}, "file").findings[0].text
-    node = fitted(SMALL, there, {"10.0.0.1": "10.0.1.1", "10.0.0.2": "10.0.1.2"}, "file")
+    assert "no such interface" in plan_restore(SMALL, there, {}, "file").findings[0].text
+    node = plan_restore(SMALL, there, {"10.0.0.1": "10.0.1.1", "10.0.0.2": "10.0.1.2"}, "file")
     assert content(node.files, "ha.cf") == f"ucast ens3 10.0.1.1\nucast ens3 10.0.1.2\nnode {HERE} n2\n".encode()
     assert node.findings == ()
 
-    swapped = fitted(SMALL, machine(), {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
+    swapped = plan_restore(SMALL, machine(), {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
     assert [link.address for link in swapped.config.links] == ["10.0.0.2", "10.0.0.1"]
-    (finding,) = fitted(SMALL, machine("n2", replace(ETH0, address="10.0.0.9")), {}, "file").findings
-    assert finding.text == "n2 has the address 10.0.0.9 on eth0, the nodes had 10.0.0.1, 10.0.0.2"
+    (finding,) = plan_restore(SMALL, machine("n2", replace(ETH0, address="10.0.0.9")), {}, "file").findings
+    assert finding.text == "the address of n2 on eth0 is 10.0.0.9, but the backup lists 10.0.0.1, 10.0.0.2"
     with pytest.raises(Failure, match=r"no ucast line has the address 10\.0\.0\.7"):
-        fitted(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
+        plan_restore(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
 
 
-def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
+def test_ha_cf_that_lists_only_the_peer_works_on_both_nodes() -> None:
     saved = with_ha_cf(f"ucast eth0 10.0.0.2\nnode {HERE} n2\n")
-    node = fitted(saved, machine("n2", replace(ETH0, address="10.0.0.2")), {}, "file")
+    node = plan_restore(saved, machine("n2", replace(ETH0, address="10.0.0.2")), {}, "file")
     assert [link.address for link in node.config.links] == ["10.0.0.2", "10.0.0.1"]
 
 
 @pytest.mark.parametrize(
     ("backup", "name", "text"),
     [
-        (SMALL, "n3", "this machine is called n3"),
+        (SMALL, "n3", "the host name n3 does not match"),
         (replace(SMALL, cib=b"<cib"), HERE, "cib.xml"),
-        (replace(SMALL, cib=CIB.replace(b"<constraints/>", b"<nonsense/>")), HERE, "no configuration that this"),
-        (replace(SMALL, files=SMALL.files[:1]), HERE, "no node can start"),
-        (replace(SMALL, files=SMALL.files[1:]), HERE, "no node can start"),
+        (replace(SMALL, cib=CIB.replace(b"<constraints/>", b"<nonsense/>")), HERE, "not a valid configuration"),
+        (replace(SMALL, files=SMALL.files[:1]), HERE, "ha.cf or authkeys has errors"),
+        (replace(SMALL, files=SMALL.files[1:]), HERE, "ha.cf or authkeys has errors"),
         (replace(SMALL, files=(*SMALL.files, SavedFile("machine", "etc/motd", b"", 0o644))), HERE, "machine/etc/motd"),
-        (replace(SMALL, files=(*SMALL.files, SavedFile("state", "heartbeat.state", b"", 0o600))), HERE, "nothing that"),
+        (
+            replace(SMALL, files=(*SMALL.files, SavedFile("state", "heartbeat.state", b"", 0o600))),
+            HERE,
+            "does not need",
+        ),
     ],
 )
-def test_a_backup_that_makes_no_node_of_this_machine_is_refused(backup: Backup, name: str, text: str) -> None:
+def test_backup_unusable_on_this_machine_is_rejected(backup: Backup, name: str, text: str) -> None:
     with pytest.raises(Failure, match=text):
-        fitted(backup, machine(name), {}, "file")
+        plan_restore(backup, machine(name), {}, "file")
 
 
 def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> bytes:
@@ -220,28 +227,28 @@ def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> 
 @pytest.mark.parametrize(
     ("data", "text"),
     [
-        (b"", "is no backup"),
-        (CIB, "is no backup"),
-        (gzip.compress(CIB), "is no backup"),
+        (b"", "is not a cluster backup"),
+        (CIB, "is not a cluster backup"),
+        (gzip.compress(CIB), "is not a cluster backup"),
         (to_bytes(SMALL)[:-3], "is damaged"),
-        (repacked({"backup.json": None}), "it has no backup.json"),
+        (repacked({"backup.json": None}), "backup.json is missing"),
         (repacked({"backup.json": b"{}"}), "pacekeeper_backup"),
-        (repacked({"backup.json": json.dumps({"pacekeeper_backup": 2}).encode()}), "install the version that made it"),
+        (repacked({"backup.json": json.dumps({"pacekeeper_backup": 2}).encode()}), "Install the version that created"),
         (repacked({"config/authkeys": None}), "'config/authkeys' is missing"),
-        (repacked({"cib.xml": CIB + b" "}), "'cib.xml' is not what was saved"),
-        (repacked({"config/more": b""}), "'config/more' was not saved with it"),
-        (repacked({"config/../../more": b""}), "no plain file inside it"),
-        (repacked({"/more": b""}), "no plain file inside it"),
-        (repacked({"config/authkeys": b""}, tarfile.SYMTYPE), "no plain file inside it"),
+        (repacked({"cib.xml": CIB + b" "}), "checksum of 'cib.xml' does not match"),
+        (repacked({"config/more": b""}), "unlisted file 'config/more'"),
+        (repacked({"config/../../more": b""}), "not a regular file with a path inside"),
+        (repacked({"/more": b""}), "not a regular file with a path inside"),
+        (repacked({"config/authkeys": b""}, tarfile.SYMTYPE), "not a regular file with a path inside"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_is_no_whole_backup_is_refused(data: bytes, text: str) -> None:
+def test_invalid_or_incomplete_archive_is_rejected(data: bytes, text: str) -> None:
     with pytest.raises(Failure, match=text):
         from_bytes(data, "file")
 
 
-def test_no_changed_byte_goes_unnoticed() -> None:
+def test_every_corrupted_byte_is_detected() -> None:
     data = to_bytes(SMALL)
     for place in range(len(data)):
         try:
@@ -251,13 +258,13 @@ def test_no_changed_byte_goes_unnoticed() -> None:
         assert read == SMALL  # gzip's head has a time and a system's name
 
 
-def test_what_is_too_large_is_neither_written_nor_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_oversized_backup_is_neither_written_nor_read(monkeypatch: pytest.MonkeyPatch) -> None:
     large = replace(SMALL, files=(*SMALL.files, SavedFile("config", "large", bytes(2 << 20), 0o600)))
     data = to_bytes(large)
     monkeypatch.setattr(archive, "BYTES_MAX", 1 << 20)
-    with pytest.raises(Failure, match="the largest is config/large"):
+    with pytest.raises(Failure, match="the largest file is config/large"):
         to_bytes(large)
-    with pytest.raises(Failure, match="holds more than 1 MiB"):
+    with pytest.raises(Failure, match="is larger than 1 MiB"):
         from_bytes(data, "file")
 
 
@@ -275,8 +282,8 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
     """Enter a line on the old node; returns whether it succeeded, and what it said."""
     for name, value in directories(old).environment().items():
         monkeypatch.setenv(name, value)
-    take = taking.take
-    monkeypatch.setattr(taking, "take", lambda document, places: take(document, places, old))
+    take = creation.create_backup
+    monkeypatch.setattr(creation, "create_backup", lambda document, places: take(document, places, old))
     monkeypatch.setattr(cluster_backup, "other_software", lambda **_: ())
 
     def entered(line: str) -> tuple[bool, str]:
@@ -290,26 +297,26 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
     return entered
 
 
-def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_backup(crm, old: Path, tmp_path) -> None:
+def test_backup_of_a_stopped_node_is_private_and_overwrites_only_backups(crm, old: Path, tmp_path) -> None:
     file, before = tmp_path / "cluster.tar.gz", files_of(old)
     assert "/usr/local/lib/pager\n" in crm(f"cluster backup {file} --dry-run")[1]
     assert not file.exists()
     file.write_text("notes")
-    assert "exists and is no backup" in crm(f"cluster backup {file}")[1]
+    assert "exists and is not a backup" in crm(f"cluster backup {file}")[1]
     assert file.read_text() == "notes"
     for force in ("-F", ""):
         file.chmod(0o644)
         done, said = crm(f"cluster backup {force} {file}")
         assert (done, file.stat().st_mode & 0o777) == (True, 0o600)
-        assert "another one may have a newer configuration" in said
-    assert b'id="pager"' in taking.read(file).cib
+        assert "another node may have a newer configuration" in said
+    assert b'id="pager"' in creation.read(file).cib
     assert files_of(old) == before
 
 
-def test_a_backup_without_a_secret_is_not_made(crm, old: Path, tmp_path: Path) -> None:
+def test_backup_fails_if_a_secret_is_missing(crm, old: Path, tmp_path: Path) -> None:
     (old / "var/lib/pacekeeper/secrets/own/password").unlink()
     done, said = crm(f"cluster backup {tmp_path}/file")
-    assert (done, "no value of the secret password of own" in said, (tmp_path / "file").exists()) == (
+    assert (done, "no value for the secret parameter password of own" in said, (tmp_path / "file").exists()) == (
         False,
         True,
         False,
@@ -317,18 +324,20 @@ def test_a_backup_without_a_secret_is_not_made(crm, old: Path, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("force", ["-y", "-F"])
-def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_path, monkeypatch, force) -> None:
+def test_restore_is_refused_while_a_node_of_the_same_name_is_running(
+    crm, old: Path, tmp_path, monkeypatch, force
+) -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     saved = with_ha_cf(f"keepalive 20ms\nudpport {port}\nucast lo 127.0.0.1\nnode {HERE} n2\n")
-    taking.write(saved, tmp_path / "file")
+    creation.write(saved, tmp_path / "file")
     loopback = machine(interface=Interface("lo", "127.0.0.1", 8, 1500))
     monkeypatch.setattr(cluster_backup, "this_machine", lambda: loopback)
     namesake = Member(HERE, 1)
     beat = msgspec.msgpack.encode(Heartbeat(namesake, 1, "active", None, 0, 0, 0, (), True, "up"))
-    datagram = DatagramSealer(fitted(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
-    open_links = survivors.open_links
+    datagram = DatagramSealer(plan_restore(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
+    open_links = running_node_detection.open_links
 
     def with_a_heartbeat(*arguments):
         links = open_links(*arguments)
@@ -337,42 +346,42 @@ def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_p
             sender.sendto(datagram, ("127.0.0.1", port))
         return links
 
-    monkeypatch.setattr(survivors, "open_links", with_a_heartbeat)
-    monkeypatch.setattr(survivors, "_BEATS", 50)
+    monkeypatch.setattr(running_node_detection, "open_links", with_a_heartbeat)
+    monkeypatch.setattr(running_node_detection, "_BEATS", 50)
     before = files_of(old)
     done, said = crm(f"cluster restore {force} {tmp_path}/file")
-    assert (done, f"another machine called {HERE} runs" in said, files_of(old)) == (False, True, before)
+    assert (done, f"another machine named {HERE} is running" in said, files_of(old)) == (False, True, before)
 
 
 @pytest.mark.parametrize(
     ("line", "text"),
     [
         ("backup", "the file is missing"),
-        ("backup one two", "'two' is too much"),
+        ("backup one two", "unexpected argument 'two'"),
         ("restore --all file", "unknown option '--all'"),
         ("restore file 10.0.0.1", "expected a node's old and new address"),
-        ("restore file 10.0.0.1=10.0.0.3 10.0.0.2=10.0.0.3", "expected each address once"),
+        ("restore file 10.0.0.1=10.0.0.3 10.0.0.2=10.0.0.3", "each address may be given only once"),
         ("restore /nonexistent", "cannot read /nonexistent"),
     ],
 )
-def test_wrong_words_are_named(crm, line: str, text: str) -> None:
+def test_invalid_arguments_are_reported(crm, line: str, text: str) -> None:
     done, said = crm(f"cluster {line}")
     assert (done, text in said) == (False, True), said
 
 
-def test_a_cluster_of_ipv6_is_restored_in_another_network() -> None:
+def test_ipv6_cluster_is_restored_in_another_network() -> None:
     text = f"ucast6 eth0 fd00::2\nnode {HERE} n2\n".encode()
     origin = replace(SMALL.origin, interfaces=(Interface("eth0", "fd00::1", 64, 1500),))
     backup = replace(SMALL, origin=origin, files=(replace(SMALL.files[0], content=text), SMALL.files[1]))
     here = Machine(HERE, "1", 0, (ETH0, Interface("ens3", "fd11::1", 64, 1500)))
-    node = fitted(backup, here, {"fd00::1": "fd11::1", "fd00::2": "fd11::2"}, "saved")
+    node = plan_restore(backup, here, {"fd00::1": "fd11::1", "fd00::2": "fd11::2"}, "saved")
     assert [(link.device, link.address) for link in node.config.links] == [("ens3", "fd11::2"), ("ens3", "fd11::1")]
     assert node.findings == ()
-    (finding,) = fitted(backup, here, {}, "saved").findings
-    assert finding.text.endswith("link on eth0, and this machine has no such interface with an IPv6 address")
+    (finding,) = plan_restore(backup, here, {}, "saved").findings
+    assert finding.text.endswith("link on eth0, but this machine has no such interface with an IPv6 address")
 
 
-def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, tmp_path: Path, no_systemd) -> None:
+def test_corosync_files_are_restored_with_current_addresses(old: Path, tmp_path: Path, no_systemd) -> None:
     conf = with_node(new_conf("shop", HERE, ["10.0.0.1"]), "n2", {0: "10.0.0.2"})
     of_ring = {
         "etc/ha.d/ha.cf": b"engine corosync\n",
@@ -382,28 +391,31 @@ def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, 
     for name, data in (of_ring | {"etc/corosync/corosync.conf": conf.encode(), "etc/corosync/qnetd/db": b"-"}).items():
         (old / name).parent.mkdir(parents=True, exist_ok=True)
         (old / name).write_bytes(data)
-    stand_ins.place(old, keeps_corosync=True)
-    saved = from_bytes(to_bytes(taking.take(Document.from_bytes(CIB), directories(old), old)), "file")
+    compatibility_units.place(old, keeps_corosync=True)
+    saved = from_bytes(to_bytes(creation.create_backup(Document.from_bytes(CIB), directories(old), old)), "file")
     assert "corosync" in saved.origin.packaged.values()
     there = machine(interface=replace(ETH0, address="10.0.0.2"))
-    assert "had the address 10.0.0.1" in fitted(saved, there, {}, "file").findings[0].text
+    assert (
+        "the address 10.0.0.1, which this machine does not have"
+        in plan_restore(saved, there, {}, "file").findings[0].text
+    )
     with pytest.raises(Failure, match=r"no node with the address 10\.9\.9\.9"):
-        fitted(saved, there, {"10.9.9.9": "10.0.0.2"}, "file")
+        plan_restore(saved, there, {"10.9.9.9": "10.0.0.2"}, "file")
 
-    node = fitted(saved, there, {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
+    node = plan_restore(saved, there, {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
     assert (node.findings, node.ring.addresses) == ((), {HERE: ("10.0.0.2",), "n2": ("10.0.0.1",)})
     new = tmp_path / "new"
     directories(new).state.mkdir(parents=True)
-    keep_engine(directories(new).state, "heartbeat")
+    record_engine(directories(new).state, "heartbeat")
     restoring.restore(node.files, saved.origin, directories(new), print, new, node.config.engine)
-    JoinFiles(directories(new)).keep()
-    assert kept_engine(directories(new).state) == "corosync"
+    JoinFiles(directories(new)).commit()
+    assert recorded_engine(directories(new).state) == "corosync"
     back = {name: data for name, data in files_of(new).items() if not name.endswith(("cib.xml", "engine"))}
     assert back.pop("etc/corosync/corosync.conf") == content(node.files, "etc/corosync/corosync.conf")
     assert back == ON_THE_MACHINE | of_ring
 
 
-def test_what_came_over_from_keepalived_comes_back_with_its_scripts(old: Path) -> None:
+def test_scripts_imported_from_keepalived_are_restored(old: Path) -> None:
     text = """
         vrrp_script alive { script "/bin/sh /opt/alive.sh /var/log/alive" }
         vrrp_instance web.1 {
@@ -415,12 +427,12 @@ def test_what_came_over_from_keepalived_comes_back_with_its_scripts(old: Path) -
         virtual_server 192.0.2.10 80 { real_server 10.0.0.1 80 { MISC_CHECK { misc_path /opt/asks } } }"""
     copy = WorkingCopy.from_bytes(CIB)
     proposal = propose([Source("k", text.encode())], copy)
-    placing.place(copy, proposal)
+    apply.apply_proposal(copy, proposal)
     needed = {file.path[1:]: file.text for file in proposal.files}
     needed |= dict.fromkeys(("opt/alive.sh", "opt/asks", "usr/local/bin/tell"), "#!")
     for name, data in (needed | dict.fromkeys(("etc/keepalived/keepalived.conf", "var/log/alive"), "-")).items():
         (old / name).parent.mkdir(parents=True, exist_ok=True)
         (old / name).write_text(data)
-    saved = replace(taking.take(copy.document, directories(old), old), origin=SMALL.origin)
-    back = {file.name for file in fitted(saved, machine(), {}, "file").files if file.place == "machine"}
+    saved = replace(creation.create_backup(copy.document, directories(old), old), origin=SMALL.origin)
+    back = {file.name for file in plan_restore(saved, machine(), {}, "file").files if file.place == "machine"}
     assert back - ON_THE_MACHINE.keys() == needed.keys() >= {"etc/sudoers.d/notify-web_1"}

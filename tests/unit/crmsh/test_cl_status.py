@@ -1,4 +1,4 @@
-"""cl_status answers as Heartbeat 3.0.6 did: its words, and its exit codes."""
+"""`cl_status` has the same output and exit codes as in Heartbeat 3.0.6."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from crmsh.tools import cl_status
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Status, View
-from ipc.directories import CONFIG_VARIABLE, RUN_VARIABLE
+from ipc.files.node_directories import CONFIG_VARIABLE, RUN_VARIABLE
 
 HA_CF = "keepalive 1\ndeadtime 5 # seconds\nbcast eth0\nping 192.0.2.1\nnode n1 n2 n3\n"
 STATUS = Status(
@@ -19,7 +19,7 @@ STATUS = Status(
     view=View(3, "n1", (Member("n1", 1), Member("n2", 1))),
     quorum=NO_QUORUM,
     links=(LinkStatus("bcast eth0", ("n2",)), LinkStatus("ping 192.0.2.1", ("192.0.2.1",))),
-    processes=(("lrmd", "attached (pid 2)"), ("crmd", "restarting")),
+    processes=(("lrmd", "running (pid 2)"), ("crmd", "restarting")),
 )
 
 
@@ -60,15 +60,15 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         ("nosuch", "", 11),
     ],
 )
-def test_words_and_exit_codes(
+def test_output_and_exit_codes(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, line: str, said: str, code: int
 ) -> None:
     monkeypatch.setattr(cl_status, "ask_heartbeat", lambda _refused: STATUS)
     assert (cl_status.main(line.split()), capsys.readouterr().out) == (code, said)
 
 
-def test_where_heartbeat_does_not_run(capsys: pytest.CaptureFixture[str]) -> None:
+def test_stopped_heartbeat_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
     assert cl_status.main(["hbstatus"]) == 1
     assert capsys.readouterr().out == "Heartbeat is stopped on this machine.\n"
     assert cl_status.main(["listnodes"]) == 1
-    assert "heartbeat does not run" in capsys.readouterr().err
+    assert "heartbeat is not running" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""`crm console token`: what is kept of one, and what ends it."""
+"""Tests for storing and revoking API tokens with `crm console token`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.remote_access.files import USERS, users_of
+from crmd.remote_access.credential_files import USERS, users_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -28,7 +28,7 @@ def test_a_token_is_shown_once_and_kept_as_a_digest(cib: Path) -> None:
     secret = made.out.strip()
     assert secret.startswith("pk_")
     assert len(secret) > 40
-    assert "shown this once" in made.err
+    assert "shown only once" in made.err
     assert "'crm cluster remote copy'" in made.err
     assert secret not in (cib.parent / "remote" / USERS).read_text()
     digest = sha256(secret.encode()).hexdigest()
@@ -37,10 +37,10 @@ def test_a_token_is_shown_once_and_kept_as_a_digest(cib: Path) -> None:
     assert 0 <= known.ends - 2 * 86_400 - known.made <= time.time() - known.made < 60
     assert run(cib, "cluster remote show").out.endswith("alice: 1 certificate, 1 token\n")
     listed = run(cib, "console token").out
-    assert listed.startswith(f"{digest[:8]}  alice: looks only, made ")
+    assert listed.startswith(f"{digest[:8]}  alice: read-only, created ")
 
 
-def test_a_token_ends_by_a_word_and_with_its_user(cib: Path) -> None:
+def test_token_is_revoked_by_command_or_by_deleting_its_user(cib: Path) -> None:
     run(cib, "console token alice", "console token alice")
     first, second = users_of(cib.parent / "remote").tokens
     assert "no token begins with 'x'" in run(cib, "console token --revoke x").err
@@ -57,13 +57,13 @@ def test_a_token_ends_by_a_word_and_with_its_user(cib: Path) -> None:
         ("alice bob", "usage: console token"),
         ("alice --days 0", "expected 1 to 3650, found '0'"),
         ("alice --days 99999999999", "expected 1 to 3650"),
-        ("alice --days", "a value has to follow"),
-        ("alice --lok", "'--lok' is not understood"),
+        ("alice --days", "--days requires a value"),
+        ("alice --lok", "unknown option '--lok'"),
         ("alice --revoke 1", "usage: console token"),
         ("--look", "usage: console token"),
     ],
 )
-def test_what_can_not_be_meant_changes_nothing(cib: Path, line: str, says: str) -> None:
+def test_invalid_arguments_change_nothing(cib: Path, line: str, says: str) -> None:
     before = (cib.parent / "remote" / USERS).read_text()
     assert says in run(cib, f"console token {line}").err
     assert (cib.parent / "remote" / USERS).read_text() == before

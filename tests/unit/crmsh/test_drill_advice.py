@@ -5,7 +5,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from crmsh.levels import cluster_real_drill
+from crmsh.levels import cluster_drill_live
 from tests.simulation.test_drill import document_of, dummy, prefers, staged, values
 from tests.unit.crmsh.shell import run
 from tests.unit.manage.test_drill_verdict import plan
@@ -43,15 +43,15 @@ def test_an_accepted_loss_is_shown_but_does_not_fail_the_command(cib):
     assert (bool(accepted.failed), "a down" in accepted.out) == (False, True)
     other = run(cib, "cluster drill --accept n2 --accept='link eth9'")
     assert (bool(other.failed), "'link eth9' has no effect" in other.err) == (True, True)
-    assert "needs a loss" in run(cib, "cluster drill --accept").err
+    assert "needs the name of a simulated failure" in run(cib, "cluster drill --accept").err
 
 
 def test_a_drill_without_evidence_needs_the_printed_force_option(cib, monkeypatch):
     doubtful, begun = replace(plan(), readiness=replace(plan().readiness, unverified=("no evidence",))), []
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(cib.parent))
-    monkeypatch.setattr(cluster_real_drill, "refuse_file", lambda _: None)
-    monkeypatch.setattr(cluster_real_drill.conduct, "prepare", lambda *_: doubtful)
-    monkeypatch.setattr(cluster_real_drill, "_carry_out", lambda _, agreed, **__: begun.append(agreed))
+    monkeypatch.setattr(cluster_drill_live, "require_live_cib", lambda _: None)
+    monkeypatch.setattr(cluster_drill_live.runner, "prepare", lambda *_: doubtful)
+    monkeypatch.setattr(cluster_drill_live, "_run_drill", lambda _, agreed, **__: begun.append(agreed))
     refusal = run(cib, "cluster drill --move n1 -y").err
     assert ("loses data" in refusal, begun) == (True, [])
     run(cib, re.findall(r"run 'crm (.*)'", refusal)[0])

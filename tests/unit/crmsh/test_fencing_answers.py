@@ -4,11 +4,11 @@ import pytest
 
 from crmd.client import ClientError
 from crmd.messages import Failed, Fence, QueryDevices
-from crmd.recorded.fencing_link import devices_of
+from crmd.recorded.fencer_adapter import devices_of
 from crmsh.tools import stonith_admin
 from heartbeat.file_changes import FilesTaken, NodeNow, WatchdogNow
-from manage.actions.asking_devices import last_test
-from manage.configuration.fencing_check import fencing_ways
+from manage.actions.fence_device_checks import last_test
+from manage.configuration.fencing_check import fencing_device_sets
 from tests.unit.crmsh.staged import backend_of, cluster_with, crm
 
 ENABLED = "property stonith-enabled=true"
@@ -47,7 +47,10 @@ def test_a_device_is_listed_exactly_if_it_can_fence(admin, lines, target, can_fe
     code, listed = admin(cluster, f"--list {target}")
     assert (code, listed.splitlines()[0]) == (0, "fence" if can_fence else "No fence devices found")
     if target != "ghost":
-        assert bool(fencing_ways(devices_of(cluster.controller("n1").document, concurrent=True), target)) == can_fence
+        assert (
+            bool(fencing_device_sets(devices_of(cluster.controller("n1").document, concurrent=True), target))
+            == can_fence
+        )
     assert (admin(cluster, f"--reboot {target}")[0] == 0) == can_fence
 
 
@@ -70,7 +73,7 @@ def test_a_query_obeys_its_timeout(admin):
     assert (code, "no answer within 2 s" in text) == (1, True)
 
 
-def test_a_query_gives_way_to_a_fencing():
+def test_fencing_takes_priority_over_a_query():
     cluster = cluster_with(ENABLED, DEVICE)
     hang(cluster, "monitor")
     cluster.ask("n1", QueryDevices(1, "monitor", "fence"))
@@ -107,9 +110,9 @@ def test_fence_test_checks_watchdogs(state, failed, message):
 @pytest.mark.parametrize(
     "change", ["primitive more stonith:fence_sim pcmk_host_list=n3", "set fence.pcmk_host_list n1,n2,n3"]
 )
-def test_an_old_test_does_not_condemn_a_node_that_has_a_device_now(change):
+def test_outdated_test_failure_is_ignored_once_the_node_has_a_device(change):
     cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_host_list=n1,n2")
-    assert "nothing can fence n3" in crm(cluster, "cluster fence-test").err
+    assert "no fence device can fence n3" in crm(cluster, "cluster fence-test").err
     assert last_test(backend_of(cluster)).out_of_reach == ["n3"]
     assert not crm(cluster, f"configure {change}", force=True).failed
     assert last_test(backend_of(cluster)).out_of_reach == []

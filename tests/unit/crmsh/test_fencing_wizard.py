@@ -1,4 +1,4 @@
-"""`crm cluster fence-setup`: what a machine could be fenced with, and devices that are tried out before they count."""
+"""Tests for `crm cluster fence-setup`: detecting fence agents and testing devices before the commit."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from manage.actions.fencing_choice import choices
+from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents import agent_process, metadata
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from manage.configuration.verify import verify_cib
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -68,7 +68,7 @@ def machine(root: Path, **firmware: str) -> Path:
     return root
 
 
-def test_what_the_firmware_and_the_kernel_tell_leads_to_an_agent(tmp_path: Path) -> None:
+def test_agent_is_detected_from_firmware_and_kernel_data(tmp_path: Path) -> None:
     board = machine(tmp_path / "a", sys_vendor="Dell Inc.")
     (board / "dev").mkdir()
     (board / "dev/ipmi0").touch()
@@ -76,17 +76,17 @@ def test_what_the_firmware_and_the_kernel_tell_leads_to_an_agent(tmp_path: Path)
     disks.mkdir(parents=True)
     for name in ("ip-192.0.2.1:3260-iscsi-iqn.x-lun-0", "ip-192.0.2.1:3260-iscsi-iqn.x-lun-0-part1", "pci-0-ata-1"):
         (disks / name).touch()
-    assert [(choice.agent, dict(choice.values)) for choice in choices(board)] == [
+    assert [(choice.agent, dict(choice.values)) for choice in suggest_agents(board)] == [
         ("fence_idrac", {}),
         ("fence_sbd", {"devices": "/dev/disk/by-path/ip-192.0.2.1:3260-iscsi-iqn.x-lun-0"}),
     ]
     azure = machine(tmp_path / "b", sys_vendor="Microsoft", chassis_asset_tag="7783-7084-3265-9085-8269-3286-77")
-    assert [(choice.agent, choice.wizard) for choice in choices(azure)] == [("fence_azure_arm", "azure-fencing")]
-    assert [choice.agent for choice in choices(machine(tmp_path / "c", sys_vendor="QEMU"))] == [
+    assert [(choice.agent, choice.wizard) for choice in suggest_agents(azure)] == [("fence_azure_arm", "azure-fencing")]
+    assert [choice.agent for choice in suggest_agents(machine(tmp_path / "c", sys_vendor="QEMU"))] == [
         "fence_virsh",
         "fence_pve",
     ]
-    assert choices(tmp_path / "nothing") == []
+    assert suggest_agents(tmp_path / "nothing") == []
 
 
 def names(path: Path) -> tuple[str, str]:
@@ -95,7 +95,7 @@ def names(path: Path) -> tuple[str, str]:
     return first, second
 
 
-def test_each_node_gets_its_board_and_fencing_is_on(cib: Path) -> None:
+def test_each_node_gets_a_bmc_device_and_fencing_is_enabled(cib: Path) -> None:
     one, two = names(cib)
     ran = run(cib, f"cluster fence-setup fence_board password=geheim {one}:ip=10.0.0.1 {two.upper()}:ip=10.0.0.2")
     assert not ran.failed, ran.err
@@ -108,7 +108,7 @@ def test_each_node_gets_its_board_and_fencing_is_on(cib: Path) -> None:
     assert "stonith-enabled=true" in shown
     assert not [each for each in verify_cib(cib.read_bytes()) if each.code.startswith("fencing.")]
     again = run(cib, f"cluster fence-setup fence_board {one}:ip=10.0.0.1 {two}:ip=10.0.0.2")
-    assert f"fence-{one}, fence-{two} is configured already" in again.err
+    assert f"fence-{one}, fence-{two} is already configured" in again.err
 
 
 @pytest.mark.parametrize("added", ["node new", "primitive new ocf:pacemaker:remote"])
@@ -144,7 +144,7 @@ def test_the_command_that_the_drill_advises_asks_only_about_the_new_node(cib: Pa
     assert "ip=10.0.0.3" in run(cib, "configure show fence-new").out
 
 
-def test_one_device_for_all_learns_its_names_for_them(cib: Path) -> None:
+def test_shared_device_gets_a_host_map(cib: Path) -> None:
     one, two = names(cib)
     ran = run(cib, f"cluster fence-setup fence_outlets ip=10.0.0.9 {one}:plug=one {two}:plug=two")
     assert not ran.failed, ran.err
@@ -154,15 +154,15 @@ def test_one_device_for_all_learns_its_names_for_them(cib: Path) -> None:
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        ("fence_board", ":ip=…  Address, of the board of"),
+        ("fence_board", ":ip=…  Address (BMC of"),
         ("fence_bord ip=1", "there is no agent 'stonith:fence_bord' on this node; did you mean 'fence_board'"),
         ("fence_board adress=1", "'adress': fence_board has no such parameter"),
         ("fence_board n9:ip=1", "there is no node 'n9'"),
         ("fence_board ip", "expected NAME=VALUE"),
-        ("fence_board ip=192.0.2.1", "could not be fenced with this"),
+        ("fence_board ip=192.0.2.1", "these settings cannot fence"),
     ],
 )
-def test_what_is_wrong_is_told_and_nothing_is_configured(cib: Path, words: str, told: str) -> None:
+def test_invalid_settings_are_reported_and_nothing_is_configured(cib: Path, words: str, told: str) -> None:
     before = cib.read_text()
     ran = run(cib, f"cluster fence-setup {words}")
     assert ran.failed
@@ -170,7 +170,7 @@ def test_what_is_wrong_is_told_and_nothing_is_configured(cib: Path, words: str, 
     assert cib.read_text() == before
 
 
-def test_a_person_is_asked_for_what_is_missing(cib: Path) -> None:
+def test_missing_values_are_prompted_for(cib: Path) -> None:
     answers = iter(["fence_board", "10.0.0.1", "10.0.0.2", "geheim", "y"])
     questions: list[str] = []
 
@@ -185,8 +185,8 @@ def test_a_person_is_asked_for_what_is_missing(cib: Path) -> None:
     session.path = [LEVEL]
     run_line(session, "cluster fence-setup")
     assert not session.failed, err.getvalue()
-    assert "Address, of the board of" in questions[1]
-    assert questions[-1].startswith("Configure this, and switch fencing on?")
+    assert "Address (BMC of" in questions[1]
+    assert questions[-1].startswith("Commit this configuration and enable fencing?")
     assert "stonith:fence_board" in run(cib, "configure show").out
 
 

@@ -1,4 +1,4 @@
-"""The resource, node, maintenance and cib levels on a file."""
+"""Tests for the `resource`, `node`, `maintenance` and `cib` levels on a CIB file."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from typing import cast
 import pytest
 
 from cib.replication.events import Persist
-from cib.replication.history import extend
+from cib.replication.version_history import extend
 from cib.store import Store
 from crmd.client import Client
 from crmd.messages import Divergence
-from crmsh.levels.framework import level_below
+from crmsh.levels.command_framework import level_below
 from crmsh.levels.root import LEVEL
-from ipc.directories import STATE_VARIABLE
-from manage.backend import FileBackend, LiveBackend
+from ipc.files.node_directories import STATE_VARIABLE
+from manage.cib_backend import FileBackend, LiveBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -28,22 +28,22 @@ def cib(tmp_path: Path) -> Path:
     return path
 
 
-def test_stopping_a_group_clears_what_contradicts_it_in_its_members(cib: Path) -> None:
+def test_stopping_a_group_clears_conflicting_target_roles_of_members(cib: Path) -> None:
     run(cib, "resource meta vip set target-role Started")
     ran = run(cib, "resource stop site", "configure show site vip")
-    assert "target-role=Started of 'vip' was removed: it contradicts 'site'" in ran.err
+    assert "target-role=Started of 'vip' was removed because it conflicts with the value for 'site'" in ran.err
     assert "group site vip web \\\n\tmeta target-role=Stopped" in ran.out
     assert "Started" not in ran.out
 
 
-def test_moving_makes_a_preference_and_says_how_to_remove_it(cib: Path) -> None:
+def test_move_creates_a_constraint_and_explains_how_to_remove_it(cib: Path) -> None:
     ran = run(cib, "resource move db beta", "configure show cli-prefer-db")
     assert ran.out == "location cli-prefer-db db role=Started inf: beta\n"
-    assert "'crm resource clear db' removes it" in ran.err
+    assert "To remove the constraint, run 'crm resource clear db'" in ran.err
     assert "cli-prefer-db was removed" in run(cib, "resource clear db").err
 
 
-def test_what_is_left_of_a_move_is_told_with_the_status(cib: Path) -> None:
+def test_status_shows_leftover_move_constraints(cib: Path) -> None:
     run(cib, "resource move site beta --keep")
     for line in ("status", "resource status"):
         assert "which may move the resource: run 'crm resource clear site'" in run(cib, line).err
@@ -52,9 +52,9 @@ def test_what_is_left_of_a_move_is_told_with_the_status(cib: Path) -> None:
     assert not run(cib, "status").err
 
 
-def test_moving_without_a_node_bans_the_one_where_it_runs(cib: Path) -> None:
+def test_move_without_a_target_bans_the_current_node(cib: Path) -> None:
     assert "cli-ban-site-on-alpha" in run(cib, "resource move site").cib
-    assert "runs nowhere: name the node" in run(cib, "resource move db").err
+    assert "is running on no node: specify the node" in run(cib, "resource move db").err
 
 
 def test_a_ban_can_have_a_lifetime(cib: Path) -> None:
@@ -62,12 +62,12 @@ def test_a_ban_can_have_a_lifetime(cib: Path) -> None:
     assert text.startswith("location cli-ban-db-on-alpha db role=Started \\\n\trule -inf: #uname eq alpha and date lt ")
 
 
-def test_moving_to_where_it_runs_already_is_refused(cib: Path) -> None:
-    assert "'site' runs on alpha already" in run(cib, "resource move site alpha").err
+def test_move_to_the_current_node_is_rejected(cib: Path) -> None:
+    assert "'site' is already running on alpha" in run(cib, "resource move site alpha").err
 
 
 @pytest.mark.parametrize("line", ["resource meta dbb show x", "resource param dbb set a b", "resource promote dbb"])
-def test_every_command_names_a_resource_that_does_not_exist(cib: Path, line: str) -> None:
+def test_every_command_reports_an_unknown_resource(cib: Path, line: str) -> None:
     assert "resource 'dbb' does not exist; did you mean 'db'?" in run(cib, line).err
 
 
@@ -78,13 +78,13 @@ def test_a_meta_value_that_the_cluster_would_ignore_is_refused_unless_forced(cib
     assert "Stoped" in run(cib, "resource meta db set target-role Stoped", force=True).cib
 
 
-def test_locate_answers_on_standard_output_and_tells_the_rest_on_standard_error(cib: Path) -> None:
+def test_locate_separates_results_from_diagnostics(cib: Path) -> None:
     ran = run(cib, "resource locate vip", "resource locate db")
     assert ran.out == "resource vip is running on: alpha \n"
     assert "resource db is NOT running" in ran.err
 
 
-def test_an_unknown_resource_or_node_is_named_with_the_nearest_one(cib: Path) -> None:
+def test_unknown_resource_or_node_gets_a_suggestion(cib: Path) -> None:
     assert "resource 'viq' does not exist; did you mean 'vip'?" in run(cib, "resource stop viq").err
     assert "node 'alpa' is not known; did you mean 'alpha'?" in run(cib, "node standby alpa").err
     assert "node 'gamma' is not known" in run(cib, "resource move db gamma").err
@@ -127,11 +127,14 @@ def test_fail_counts_of_a_cloned_group_are_those_of_its_members(cib: Path, forge
     for line in (*made, "resource failcount m set alpha 3"):
         run(cib, line)
     assert run(cib, "resource failcount outer show alpha").out == "scope=status name=fail-count-m#start_0 value=3\n"
-    assert "is in 'outer': name one of m" in run(cib, "resource failcount outer set alpha 1").err
+    assert (
+        "'outer' has no fail count of its own: specify one of its primitives (m"
+        in run(cib, "resource failcount outer set alpha 1").err
+    )
     assert "fail-count-m" not in run(cib, f"resource failcount outer {forgetting}").cib
 
 
-def test_a_fail_count_that_is_set_is_the_one_that_counts(cib: Path) -> None:
+def test_set_fail_count_becomes_the_effective_value(cib: Path) -> None:
     def shown(words: str) -> str:
         assert run(cib, f"resource failcount vip set alpha {words}").err == ""
         return run(cib, "resource failcount vip show alpha").out
@@ -145,16 +148,16 @@ def test_a_fail_count_that_is_set_is_the_one_that_counts(cib: Path) -> None:
     assert shown("0") == "scope=status name=fail-count-vip value=0\n"
 
 
-def test_what_needs_the_running_cluster_says_so_for_a_file(cib: Path) -> None:
-    assert "this needs the running cluster" in run(cib, "resource cleanup vip").err
-    assert "this needs the running cluster" in run(cib, "node fence beta", force=True).err
+def test_live_only_commands_reject_a_cib_file(cib: Path) -> None:
+    assert "this command needs the running cluster" in run(cib, "resource cleanup vip").err
+    assert "this command needs the running cluster" in run(cib, "node fence beta", force=True).err
 
 
-def test_dangerous_commands_do_nothing_where_nobody_can_be_asked(cib: Path) -> None:
-    assert "was not fenced: say yes, or use -F" in run(cib, "node fence beta").err
+def test_dangerous_commands_do_nothing_without_confirmation(cib: Path) -> None:
+    assert "was not fenced: confirm at the prompt, or use -F" in run(cib, "node fence beta").err
 
 
-def test_help_is_there_for_every_level_command_and_kind_of_object(cib: Path) -> None:
+def test_help_covers_every_level_command_and_object_type(cib: Path) -> None:
     for name in LEVEL.below:
         level = level_below(LEVEL, name)
         assert level is not None
@@ -180,30 +183,30 @@ class Running(FileBackend):
         return cast(Client, SimpleNamespace(state=lambda: state))
 
 
-def test_a_vote_for_a_node_that_is_not_there_yet_is_refused_with_what_to_do_first(cib: Path) -> None:
+def test_adding_an_absent_voter_is_refused_with_advice(cib: Path) -> None:
     away, here = Running(cib, "alpha", "beta"), Running(cib, "alpha", "beta", "gamma")
     ran = run(cib, "node add gamma", backend=away)
     assert "gamma is not in the cluster yet: start heartbeat there first" in ran.err
     assert "gamma" not in ran.cib
     forced = run(cib, "node add gamma", backend=away, force=True)
-    assert "with fencing on it is fenced at once" in forced.err
+    assert "it is fenced if fencing is enabled" in forced.err
     assert 'uname="gamma"' in forced.cib
     run(cib, "node delete gamma")
     ran = run(cib, "node add gamma", backend=here)
-    assert ran.err.strip() == "INFO: gamma: in the list of nodes, with a vote"
+    assert ran.err.strip() == "INFO: gamma: added to the node list, with a vote"
 
 
-def test_what_lost_is_listed_with_its_file_and_how_to_restore_it(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lost = Divergence("/cib/kept-1.xml", (0, 4, 0), "d", "the cluster goes on from version 0.5.0", 0)
+def test_diverged_cib_is_listed_with_its_file_and_restore_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    lost = Divergence("/cib/kept-1.xml", (0, 4, 0), "d", "the cluster continues from version 0.5.0", 0)
     kept = [lost]
     client = cast(Client, SimpleNamespace(divergences=lambda: tuple(kept)))
     monkeypatch.setattr(LiveBackend, "client", lambda _self: client)
     ran = run(cib, "cib divergences")
-    assert ran.out.startswith("/cib/kept-1.xml: version 0.4.0, kept 19")
-    assert "the cluster goes on from version 0.5.0" in ran.out
-    assert "restore it: 'cib commit NAME'" in ran.err
+    assert ran.out.startswith("/cib/kept-1.xml: version 0.4.0, saved 19")
+    assert "the cluster continues from version 0.5.0" in ran.out
+    assert "restore it, run 'cib commit NAME'" in ran.err
     kept.clear()
-    assert "nothing was kept aside on this node" in run(cib, "cib divergences").err
+    assert "this node has no conflicting copies" in run(cib, "cib divergences").err
 
 
 def test_earlier_versions_are_listed_newest_first_and_can_be_compared_and_restored(
@@ -224,7 +227,7 @@ def test_earlier_versions_are_listed_newest_first_and_can_be_compared_and_restor
     assert len(lines) == 10
     assert lines[0] == f"{tmp_path}/cib/cib-11.raw: version 0.12, written by cibadmin"
     assert len(run(cib, "cib archives 12").out.splitlines()) == 12
-    assert "'no' is no number of versions" in run(cib, "cib archives no").err
+    assert "invalid number of versions 'no'" in run(cib, "cib archives no").err
     file = lines[3].partition(":")[0]
     ran = run(cib, f"cib import {file} earlier", "cib list")
     assert ran.out.strip() == "earlier"
@@ -237,14 +240,14 @@ def test_a_line_that_fails_leaves_the_session_at_the_level_where_it_was(cib: Pat
     assert ran.out.startswith("primitive vip")
 
 
-def test_operations_of_a_resource_are_those_that_ran_and_count(cib: Path) -> None:
+def test_operations_lists_the_effective_history_of_a_resource(cib: Path) -> None:
     ran = run(cib, "resource operations vip")
     assert "vip_monitor_10000 (node=" in ran.out
     assert "db_" not in ran.out
     assert "resource 'vp' does not exist; did you mean 'vip'?" in run(cib, "resource operations vp").err
 
 
-def test_a_ticket_that_is_forced_is_granted_revoked_and_forgotten(cib: Path) -> None:
+def test_ticket_is_granted_revoked_and_deleted_with_force(cib: Path) -> None:
     ran = run(cib, "site ticket grant db", "site ticket show db", "site ticket time db", force=True)
     assert ran.out.startswith("ticket db is granted\nticket db last time granted on ")
     ran = run(cib, "site ticket delete db")
@@ -260,24 +263,24 @@ def test_a_changed_status_is_saved_beside_a_configuration_and_loaded_again(cib: 
     assert "OFFLINE: [ alpha beta ]" in ran.out
     assert ran.cib == TWO_NODES
     file.write_text("no CIB")
-    assert "is no CIB, so that it is not written over" in run(cib, f"cibstatus save {file}").err
+    assert "is not a CIB, so it was not overwritten" in run(cib, f"cibstatus save {file}").err
     assert file.read_text() == "no CIB"
     assert f"cannot read {tmp_path}/none" in run(cib, f"cibstatus load {tmp_path}/none").err
 
 
 @pytest.mark.parametrize("line", ["node attribute alpha set x a\x00b", "configure primitive x Dummy fake=\x01\ud800"])
-def test_what_no_document_can_hold_is_refused(cib: Path, line: str) -> None:
+def test_input_that_is_invalid_in_xml_is_rejected(cib: Path, line: str) -> None:
     ran = run(cib, line)
-    assert "the line can't be used: a character in it can't stand in a document" in ran.err
+    assert "invalid input: the input contains a control character or invalid UTF-8" in ran.err
     assert ran.cib == TWO_NODES
 
 
-def test_the_short_name_of_a_host_finds_its_long_one(cib: Path) -> None:
+def test_short_host_name_matches_the_fully_qualified_name(cib: Path) -> None:
     cib.write_text(TWO_NODES.replace("beta", "beta.example.com"))
     assert "node 'beta' is not known; did you mean 'beta.example.com'?" in run(cib, "node standby beta").err
 
 
-def test_status_shows_what_does_not_run_unless_something_else_is_asked_for(cib: Path) -> None:
+def test_status_shows_inactive_resources_by_default(cib: Path) -> None:
     assert "db\t(ocf:heartbeat:Dummy):\t Stopped" in run(cib, "status").out
     assert "Stopped" not in run(cib, "status bynode").out
 
@@ -289,14 +292,15 @@ class WithCluster(FileBackend):
         return cast(Client, None)
 
 
-def test_what_the_cluster_leaves_alone_is_said_and_not_restarted(cib: Path) -> None:
+def test_unmanaged_resource_is_reported_and_not_restarted(cib: Path) -> None:
     run(cib, "resource unmanage web")
     assert (
-        "'web' will not stop now: it is unmanaged until 'crm resource manage web'" in run(cib, "resource stop web").err
+        "'web' will not stop now: it is unmanaged until you run 'crm resource manage web'"
+        in run(cib, "resource stop web").err
     )
     run(cib, "resource manage web")
     assert "will not" not in run(cib, "resource start web").err
     run(cib, "maintenance on")
     ran = run(cib, "resource restart site", backend=WithCluster(str(cib)))
-    assert "'site' was not restarted: the cluster is in maintenance until 'crm maintenance off'" in ran.err
+    assert "'site' was not restarted: the cluster is in maintenance until you run 'crm maintenance off'" in ran.err
     assert "Stopped" not in ran.cib

@@ -1,4 +1,4 @@
-"""`cibadmin` and `crm_attribute` on a running cluster say and do what they do on a file."""
+"""`cibadmin` and `crm_attribute` behave the same on a running cluster as on a CIB file."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import strategies as st
 
-from cib.access.lists import Subject
+from cib.access.acls import Subject
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests, read
@@ -116,6 +116,7 @@ def test_a_call_does_the_same_on_a_cluster_as_on_a_file(
     code = {"cibadmin": cibadmin.main, "crm_attribute": crm_attribute.main}[tool](arguments)
     on_file = capsys.readouterr()
     assert (live_code, live.out) == (code, on_file.out)
-    assert live.err.replace("INFO: forced; on the disks of 1 node(s) now\n", "") == on_file.err
+    forced = "INFO: the forced change is stored on only 1 node(s), which is not a majority, so it may be lost\n"
+    assert live.err.replace(forced, "") == on_file.err
     changed = Document.from_bytes(file.read_bytes())
     assert cluster.document.configuration_digest() == changed.configuration_digest()

@@ -1,4 +1,4 @@
-"""Options of the shell: the file that keeps them, and that each one is in force."""
+"""Tests for storing and applying the shell's preferences."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from typing import cast
 import pytest
 
 from crmd.client import Client
-from crmsh.caller.preferences import PREFERENCES, checked, load
+from crmsh.invocation.preferences import PREFERENCES, checked, load
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.configure import enter_line
 from crmsh.levels.configure_commit import report_problems
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from ipc import exit_codes
-from manage.backend import FileBackend, LiveBackend
-from manage.ground.options import UsageError, named_values
+from manage.cib_backend import FileBackend, LiveBackend
+from manage.common.option_parser import UsageError, named_values
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -55,7 +55,7 @@ def shell(cib: Path, conf: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest
     return call
 
 
-def test_a_single_command_keeps_an_option_beside_what_else_the_file_has(shell: Shell, conf: Path) -> None:
+def test_single_command_saves_an_option_and_preserves_the_rest_of_the_file(shell: Shell, conf: Path) -> None:
     conf.parent.mkdir(parents=True)
     conf.write_text("# mine\n[core]\ndebug = false\nwait = true\n\n[report]\ncompress = yes\n")
     assert shell("options", "wait", "off")[0] == 0
@@ -68,14 +68,14 @@ def test_a_single_command_keeps_an_option_beside_what_else_the_file_has(shell: S
     assert conf.read_text() == text.replace("wait = no\n", "").replace("style = plain\n", "")
 
 
-def test_in_a_session_an_option_holds_until_its_end_unless_it_is_saved(shell: Shell, conf: Path) -> None:
+def test_option_lasts_for_one_session_unless_saved(shell: Shell, conf: Path) -> None:
     shell(stdin="options sort-elements no\n")
     assert not conf.exists()
     shell(stdin="options\nsort-elements no\nsave\n")
     assert conf.read_text() == "[core]\nsort_elements = no\n"
 
 
-def test_a_value_that_makes_no_sense_is_told_and_not_taken(shell: Shell, conf: Path) -> None:
+def test_invalid_value_is_rejected(shell: Shell, conf: Path) -> None:
     status, _, err = shell("options", "check-mode", "lax")
     assert status == 1
     assert "check-mode: 'lax' is not one of strict, relaxed" in err
@@ -86,7 +86,7 @@ def test_a_value_that_makes_no_sense_is_told_and_not_taken(shell: Shell, conf: P
     assert shell("--opt", "core.wait=perhaps", "options", "show")[0] == 2
 
 
-def test_all_options_have_good_defaults() -> None:
+def test_all_defaults_are_valid() -> None:
     for name, preference in PREFERENCES.items():
         assert not preference.default or checked(name, preference.default) == preference.default
 
@@ -106,13 +106,13 @@ def test_objects_are_shown_in_the_order_of_the_cib_on_request(shell: Shell) -> N
     assert unsorted.index("primitive db") < unsorted.index("primitive a ")
 
 
-def test_without_add_quotes_arguments_are_split_at_blanks(shell: Shell) -> None:
+def test_without_add_quotes_arguments_are_split_at_spaces(shell: Shell) -> None:
     words = "configure", "show", "vip web"
     assert shell(*words)[0] == 1
     assert shell("--opt", "add-quotes=no", *words)[0] == 0
 
 
-def test_an_operator_runs_resources_and_does_not_configure(shell: Shell) -> None:
+def test_operator_can_control_resources_but_not_configure_them(shell: Shell) -> None:
     operator = "--opt", "skill-level=operator"
     assert shell(*operator, "resource", "stop", "db")[0] == 0
     for words in (["configure", "show"], ["configure", "primitive", "x", "Dummy"], ["resource", "move", "db", "beta"]):
@@ -122,22 +122,22 @@ def test_an_operator_runs_resources_and_does_not_configure(shell: Shell) -> None
     assert shell(*operator, "options", "show")[0] == 0
 
 
-def test_what_members_contradict_is_left_on_request(shell: Shell, cib: Path) -> None:
+def test_conflicting_member_attributes_are_kept_on_request(shell: Shell, cib: Path) -> None:
     shell("resource", "meta", "vip", "set", "target-role", "Started")
     err = shell("--opt", "manage-children=never", "resource", "stop", "site")[2]
-    assert "target-role=Started of 'vip' was left" in err
+    assert "target-role=Started of 'vip' was kept" in err
     assert 'value="Started"' in cib.read_text()
     assert "was removed" in shell("resource", "stop", "site")[2]
 
 
-def test_answers_are_marked_as_preferred(shell: Shell) -> None:
+def test_output_highlighting_follows_the_preference(shell: Shell) -> None:
     assert "PRIMITIVE db" in shell("--opt", "output=uppercase", "configure", "show", "db")[1]
     colours = "--opt", "colorscheme=blue,normal,cyan,red,green,magenta"
     out = shell("--opt", "output=color-always", *colours, "configure", "show", "db")[1]
     assert "\x1b[34mprimitive\x1b[0m db" in out
 
 
-def test_the_preferred_editor_edits(shell: Shell, tmp_path: Path, cib: Path) -> None:
+def test_preferred_editor_is_used(shell: Shell, tmp_path: Path, cib: Path) -> None:
     editor = tmp_path / "my editor"
     editor.write_text('#!/bin/sh\nsed -i s/192.0.2.10/192.0.2.99/ "$1"\n')
     editor.chmod(0o755)
@@ -154,9 +154,7 @@ class Screen(io.StringIO):
         return True
 
 
-def test_the_preferred_pager_shows_what_is_longer_than_the_screen(
-    cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_preferred_pager_is_used_for_long_output(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setenv("LINES", "24")
     monkeypatch.setattr(sys, "stdin", Screen())
@@ -165,12 +163,12 @@ def test_the_preferred_pager_shows_what_is_longer_than_the_screen(
     pager.chmod(0o755)
     screen = Screen()
     session = ShellSession(FileBackend(str(cib)), display="plain", out_stream=screen, path=[LEVEL])
-    session.prefer("pager", str(pager))
+    session.set_preference("pager", str(pager))
     session.out("short\n" * 20)
     assert screen.getvalue() == "short\n" * 20
     session.out("long\n" * 30)
     assert (tmp_path / "paged").read_text() == "long\n" * 30
-    session.prefer("pager", "/nowhere/less")
+    session.set_preference("pager", "/nowhere/less")
     session.out("long\n" * 30)
     assert screen.getvalue().count("long") == 30
 
@@ -184,7 +182,7 @@ class Live(FileBackend):
         return cast(Client, None)
 
 
-def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path: Path) -> None:
+def test_agent_checks_follow_the_frequency_and_mode_preferences(cib: Path, tmp_path: Path) -> None:
     err = io.StringIO()
     session = ShellSession(Live(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
 
@@ -196,16 +194,16 @@ def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path:
     line = "primitive own ocf:pacekeeper:IPaddr2"
     assert "the agent needs the parameter 'ip'" in said(lambda: enter_line(session, line))
     assert "'vip'" not in err.getvalue()
-    session.prefer("check-frequency", "on-verify")
+    session.set_preference("check-frequency", "on-verify")
     assert said(lambda: enter_line(session, line.replace("own", "other"))) == ""
     assert "ERROR: primitive 'other'" in said(lambda: report_problems(session))
-    session.prefer("check-mode", "relaxed")
+    session.set_preference("check-mode", "relaxed")
     assert "WARNING: primitive 'other'" in said(lambda: report_problems(session))
-    session.prefer("check-frequency", "never")
+    session.set_preference("check-frequency", "never")
     assert "other" not in said(lambda: report_problems(session))
 
 
-def test_agents_are_asked_about_a_file_too_but_keep_nothing_from_it(cib: Path) -> None:
+def test_agent_checks_run_for_a_cib_file_but_do_not_block_the_commit(cib: Path) -> None:
     err = io.StringIO()
     session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
     enter_line(session, "primitive own ocf:pacekeeper:IPaddr2")
@@ -213,7 +211,7 @@ def test_agents_are_asked_about_a_file_too_but_keep_nothing_from_it(cib: Path) -
     assert not report_problems(session, since_base=True)
 
 
-def test_a_preferred_user_and_wait_hold_at_once(conf: Path) -> None:
+def test_user_and_wait_preferences_apply_immediately(conf: Path) -> None:
     session = ShellSession(LiveBackend(), path=[LEVEL])
     before = session.backend
     run_line(session, "options wait yes")
@@ -223,7 +221,7 @@ def test_a_preferred_user_and_wait_hold_at_once(conf: Path) -> None:
     assert load() == ({}, [])
 
 
-def test_the_file_of_a_person_is_found_without_xdg_too(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_user_preferences_are_found_without_xdg_variables(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".config/crm").mkdir(parents=True)
@@ -231,21 +229,25 @@ def test_the_file_of_a_person_is_found_without_xdg_too(monkeypatch: pytest.Monke
     assert load()[0]["pager"] == "more"
 
 
-def test_an_option_that_cannot_be_kept_is_told(cib: Path, conf: Path) -> None:
+def test_failure_to_save_options_is_reported(cib: Path, conf: Path) -> None:
     conf.parent.parent.write_text("in the way")
-    assert "the options cannot be kept in" in run(cib, "options save").err
+    assert "cannot save the options to" in run(cib, "options save").err
     assert os.path.isfile(conf.parent.parent)
 
 
-def test_words_are_read_as_names_with_values() -> None:
+def test_arguments_are_parsed_as_name_value_pairs() -> None:
     assert named_values(["a=1", "b=x=y", "c="]) == {"a": "1", "b": "x=y", "c": ""}
-    for words, text in ((["a"], "'a' is no NAME=VALUE"), (["=1"], "'=1' is no"), (["a=1", "a=2"], "a is given twice")):
+    for words, text in (
+        (["a"], "'a' is not in the form NAME=VALUE"),
+        (["=1"], "'=1' is not"),
+        (["a=1", "a=2"], "a is given twice"),
+    ):
         with pytest.raises(UsageError, match=text) as caught:
             named_values(words)
         assert caught.value.rc == exit_codes.USAGE
 
 
-def test_a_command_that_was_typed_too_early_is_no_answer() -> None:
+def test_typed_ahead_command_does_not_answer_a_prompt() -> None:
     answers = iter(["resource status", "y"])
     err = io.StringIO()
     session = ShellSession(FileBackend("/dev/null"), interactive=True, ask=lambda _: next(answers), err_stream=err)

@@ -1,10 +1,10 @@
-"""What is advised can be done: the command of every remedy exists, so that a page can have a button for it."""
+"""Every remedy names an existing command, so that the console can offer a button for it."""
 
 from __future__ import annotations
 
 import re
 
-from crmsh.levels.framework import Level, level_below
+from crmsh.levels.command_framework import Level, level_below
 from crmsh.levels.root import LEVEL
 from host.commands import COMMANDS
 from tests.run import ROOT

@@ -1,4 +1,4 @@
-"""What is said about a line while it is typed."""
+"""Tests for the error marks and hints that the shell shows during typing."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from crmsh.shell.interactive import AgentsAsked, DiscreetHistory
-from crmsh.shell.typed_line import LINES_MAX, remark, spans
+from crmsh.shell.interactive import BackgroundMetadataCache, SecretFilteringHistory
+from crmsh.shell.syntax_hints import LINES_MAX, hint_for, spans
 from manage.agents.metadata import AgentMetadata
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 
 
@@ -31,16 +31,16 @@ def session(tmp_path: Path) -> ShellSession:
 @pytest.mark.parametrize(
     ("line", "word", "text"),
     [
-        ("rezource ", "rezource", "'rezource' is no command here; did you mean 'resource'?"),
+        ("rezource ", "rezource", "'rezource' is not a command at this level; did you mean 'resource'?"),
         ("resource move vpi ", "vpi", "there is no resource 'vpi'; did you mean 'vip'?"),
         ("node standby gamma ", "gamma", "there is no node 'gamma'"),
-        ("history session save a b c ", "b", "too many words"),
-        ("configure colocation c db site ", "db", "'db' cannot stand here"),
+        ("history session save a b c ", "b", "too many arguments"),
+        ("configure colocation c db site ", "db", "'db' is not allowed here"),
         ("configure primitive p Dummy params a=1 op monitor role=Mastr ", "role=Mastr", "did you mean 'Master'?"),
     ],
 )
 def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str, text: str) -> None:
-    said = remark(session, line)
+    said = hint_for(session, line)
     assert said.is_mistake
     assert line[said.start :].startswith(word)
     assert text in said.text
@@ -58,9 +58,12 @@ def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str
         ("configure primitive p IPaddr2 ip=192.0.2.1", "ip: IPv4 or IPv6 address (required)"),
         (
             "configure property no-quorum-policy=",
-            "What a part of the cluster without quorum does (default stop; one of",
+            "Selects how a partition reacts when it loses quorum (default stop; one of",
         ),
-        ("configure primitive p Dummy op monitor on-fail=", "on-fail: what to do when it fails (one of restart, "),
+        (
+            "configure primitive p Dummy op monitor on-fail=",
+            "on-fail: Selects how the cluster reacts when the operation fails (one of restart, ",
+        ),
         ("configure primitive p Dummy op monitr interval=1s ", "did you mean 'monitor'?"),
         ("configure group g ", "group ID RESOURCE…"),
         ("configure group 'g ", "group ID RESOURCE…"),
@@ -68,8 +71,8 @@ def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str
         ("", ""),
     ],
 )
-def test_where_nothing_is_wrong_the_word_under_way_is_explained(session: ShellSession, line: str, text: str) -> None:
-    said = remark(session, line)
+def test_valid_line_shows_a_hint_for_the_current_word(session: ShellSession, line: str, text: str) -> None:
+    said = hint_for(session, line)
     assert not said.is_mistake
     assert text in said.text
     assert bool(text) == bool(said.text)
@@ -86,7 +89,7 @@ def test_lines_that_a_backslash_joins_are_one_line(session: ShellSession) -> Non
     assert "error" not in {span.style for span in spans(session, many)}
 
 
-def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_agent_does_not_block_typing(monkeypatch: pytest.MonkeyPatch) -> None:
     known = AgentMetadata("x", "1", "", "", (), ())
 
     may_answer = threading.Event()
@@ -97,7 +100,7 @@ def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.M
 
     monkeypatch.setattr("crmsh.shell.interactive.read_metadata", slow)
     ready: list[bool] = []
-    ask = AgentsAsked(lambda: ready.append(True))
+    ask = BackgroundMetadataCache(lambda: ready.append(True))
     assert ask("ocf", "test", "Slow") is None
     may_answer.set()
     end = time.monotonic() + 60
@@ -108,21 +111,21 @@ def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.M
     assert len(ready) == 1
 
 
-def test_what_was_read_is_read_again_unless_something_was_done_to_it(session: ShellSession, tmp_path: Path) -> None:
+def test_working_copy_is_refreshed_unless_modified(session: ShellSession, tmp_path: Path) -> None:
     assert "new" not in session.copy.names()
     (tmp_path / "cib.xml").write_text(TWO_NODES.replace('id="db"', 'id="new"'))
-    session.renew(age_s=60)
+    session.expire_copy(age_s=60)
     assert "new" not in session.copy.names()
-    session.renew()
+    session.expire_copy()
     assert "new" in session.copy.names()
     run_line(session, "configure")
     run_line(session, "primitive x Dummy")
-    session.renew()
+    session.expire_copy()
     assert "x" in session.copy.names()
 
 
-def test_lines_with_secrets_are_not_kept_for_later_sessions(tmp_path: Path) -> None:
-    history = DiscreetHistory(str(tmp_path / "history"))
+def test_lines_with_secrets_are_not_saved_in_the_history(tmp_path: Path) -> None:
+    history = SecretFilteringHistory(str(tmp_path / "history"))
     lines = [
         "primitive f stonith:fence_x password=geheim",
         "resource secret f set login geheim",

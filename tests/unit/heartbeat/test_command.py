@@ -1,4 +1,4 @@
-"""The command `heartbeat`: what people see, and the exit codes of LSB init scripts."""
+"""The output and LSB exit codes of the `heartbeat` command."""
 
 import os
 import random
@@ -15,9 +15,9 @@ import pytest
 from heartbeat import command
 from heartbeat.command import render_status
 from heartbeat.messages import LinkStatus, Member, Quorum, QuorumBasis, Status, View
-from ipc.directories import NodeDirectories
-from ipc.frames import encode_frame
-from ipc.refusal import NotPermitted
+from ipc.access.permission_denied_reply import NotPermitted
+from ipc.files.node_directories import NodeDirectories
+from ipc.transport.framing import encode_frame
 
 ROOT = Path(__file__).parents[3]
 NETWORK = f"127.{random.randrange(64, 250)}.{random.randrange(1, 250)}"
@@ -63,7 +63,7 @@ def test_the_status_of_a_node_that_does_not_run(here: Installation) -> None:
 
 @pytest.mark.parametrize(("arguments", "code"), [(["status"], 3), (["check"], 0), (["stop"], 0), (["--help"], 0)])
 @pytest.mark.parametrize("closed", ["stdout", "stderr"])
-def test_a_reader_that_is_gone_changes_nothing(
+def test_broken_pipe_does_not_affect_the_command(
     here: Installation, arguments: list[str], code: int, closed: str
 ) -> None:
     reader, writer = os.pipe()
@@ -76,13 +76,13 @@ def test_a_reader_that_is_gone_changes_nothing(
     assert "BrokenPipe" not in (done.stderr or "")
 
 
-def test_a_closed_output_changes_nothing_either(here: Installation) -> None:
+def test_closed_output_does_not_affect_the_command(here: Installation) -> None:
     command = ["sh", "-c", 'exec "$@" >&-', "sh", *here.command("status")]
     done = subprocess.run(command, stderr=subprocess.PIPE, text=True, timeout=120, check=False, cwd=ROOT)
     assert (done.returncode, done.stderr) == (3, "")
 
 
-def test_who_interrupts_a_stop_is_told_that_it_goes_on(here: Installation) -> None:
+def test_interrupted_stop_reports_that_it_continues(here: Installation) -> None:
     (here.base / "run").mkdir()
     with socket.socket(socket.AF_UNIX) as node:
         node.bind(str(here.base / "run/heartbeat.socket"))
@@ -93,32 +93,32 @@ def test_who_interrupts_a_stop_is_told_that_it_goes_on(here: Installation) -> No
             _, said = stopping.communicate(timeout=60)
             connection.close()
     assert stopping.returncode == 130
-    assert said.startswith("heartbeat: interrupted; what the node was asked to do goes on")
+    assert said.startswith("heartbeat: interrupted; the requested action continues")
     assert "Traceback" not in said
 
 
-def test_an_output_that_cannot_be_written_is_told(here: Installation) -> None:
+def test_unwritable_output_is_reported(here: Installation) -> None:
     with open("/dev/full", "w") as full:
         done = subprocess.run(
             here.command("status"), stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False, cwd=ROOT
         )
     assert (done.returncode, done.stderr) == (
-        3, "heartbeat: standard output can't be written: No space left on device\n"
+        3, "heartbeat: cannot write to standard output: No space left on device\n"
     )  # fmt: skip
 
 
-def test_stopping_a_node_that_does_not_run_is_no_failure(here: Installation) -> None:
+def test_stopping_a_stopped_node_succeeds(here: Installation) -> None:
     done = here.run("stop")
     assert (done.returncode, done.stdout) == (0, "heartbeat is not running\n")
 
 
-def test_checking_a_right_configuration(here: Installation) -> None:
+def test_check_accepts_a_valid_configuration(here: Installation) -> None:
     done = here.run("check")
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout == f"{here.base}/config: the configuration of 2 nodes can be used\n"
+    assert done.stdout == f"{here.base}/config: the configuration of 2 nodes is valid\n"
 
 
-def test_all_problems_of_all_three_files_are_told_and_nothing_is_started(here: Installation) -> None:
+def test_errors_in_all_three_files_are_reported_and_prevent_the_start(here: Installation) -> None:
     here.put(
         "ha.cf", HA_CF.replace("auto_failback on", "auto_failback perhaps") + "deadtime never\nserial /dev/ttyS0\n"
     )
@@ -129,13 +129,13 @@ def test_all_problems_of_all_three_files_are_told_and_nothing_is_started(here: I
     assert done.stdout == ""
     config = here.base / "config"
     assert done.stderr.splitlines() == [
-        f"{config}/ha.cf:1:15: error: auto_failback: wrong value: 'perhaps'; expected on, off or legacy",
-        f"{config}/ha.cf:7:10: error: deadtime: wrong value: 'never'; "
+        f"{config}/ha.cf:1:15: error: auto_failback: invalid value: 'perhaps'; expected on, off or legacy",
+        f"{config}/ha.cf:7:10: error: deadtime: invalid value: 'never'; "
         "expected seconds such as 2 or 0.5, or with a unit: 1500ms, 2s, 1m",
         f"{config}/ha.cf:8: warning: serial is not supported and ignored: "
-        "links are bcast, mcast and ucast; serial lines do not exist here",
-        f"{config}/authkeys:1: error: auth: there is no key of this number: '2'; expected a line `2 METHOD KEY`",
-        f"{config}/haresources:1: error: wrong length of the network part: '99'; "
+        "serial links are not available; use bcast, mcast or ucast",
+        f"{config}/authkeys:1: error: auth: undefined key number: '2'; expected a line `2 METHOD KEY`",
+        f"{config}/haresources:1: error: invalid prefix length: '99'; "
         "expected a number from 1 to 32, as in 172.16.20.100/16",
         "heartbeat: nothing was started",
     ]
@@ -146,21 +146,19 @@ def test_all_problems_of_all_three_files_are_told_and_nothing_is_started(here: I
     ("line", "expected"),
     [
         ("bcast nosuch0", "bcast nosuch0: there is no network interface nosuch0; this machine has lo"),
-        ("ucast lo no.such.host.invalid", "the host name no.such.host.invalid does not resolve to an IPv4 address"),
+        ("ucast lo no.such.host.invalid", "the host name no.such.host.invalid does not resolve to an IPv4 or IPv6"),
     ],
 )
-def test_what_the_machine_does_not_have_is_told_before_anything_is_started(
-    here: Installation, line: str, expected: str
-) -> None:
+def test_missing_prerequisites_are_reported_before_the_start(here: Installation, line: str, expected: str) -> None:
     here.put("ha.cf", HA_CF + line + "\n")
     done = here.run("start")
     assert done.returncode == 6
     assert expected in done.stderr
 
 
-def test_a_python_without_handles_of_processes_is_named(monkeypatch, capsys) -> None:
+def test_python_without_pidfd_support_is_reported(monkeypatch, capsys) -> None:
     monkeypatch.delattr(os, "pidfd_open")
-    monkeypatch.setattr(command, "_ask", lambda _directories: None)
+    monkeypatch.setattr(command, "_query_status", lambda _directories: None)
     assert command.main(["start"]) == 1
     assert "was built without os.pidfd_open" in capsys.readouterr().err
 
@@ -169,7 +167,7 @@ def test_a_secret_that_others_can_read_prevents_a_start(here: Installation) -> N
     (here.base / "config/authkeys").chmod(0o644)
     done = here.run("start")
     assert done.returncode == 6
-    assert "authkeys: error: wrong mode: '644'; expected 600, so that nobody else can read the secret" in done.stderr
+    assert "authkeys: error: wrong mode: '644'; expected file mode 600, so that nobody else can read" in done.stderr
 
 
 def test_a_damaged_state_file_prevents_a_start_and_says_what_to_do(here: Installation) -> None:
@@ -188,7 +186,7 @@ def test_starting_twice_and_the_status_of_a_running_node(here: Installation) -> 
         assert started.stdout.startswith("heartbeat is started on one (pid ")
         again = here.run("start")
         assert again.returncode == 0
-        assert again.stdout.startswith("heartbeat is running already on one (pid ")
+        assert again.stdout.startswith("heartbeat is already running on one (pid ")
         status = here.run("status")
         assert status.returncode == 0
         assert "link ucast lo: hears nobody\n" in status.stdout
@@ -224,11 +222,11 @@ def _kill_all(base: Path) -> None:
                 continue
 
 
-def test_each_basis_of_quorum_has_its_words() -> None:
+def test_each_quorum_basis_has_a_description() -> None:
     assert set(command.BASES) == set(get_args(QuorumBasis))
 
 
-def test_how_a_status_looks() -> None:
+def test_status_output_format() -> None:
     view = View(7, "one", (Member("one", 3), Member("two", 5)))
     status = Status(
         node="one",
@@ -257,7 +255,7 @@ def test_how_a_status_looks() -> None:
     ]
 
 
-def test_who_may_not_stop_the_node_is_told_at_once(here: Installation) -> None:
+def test_unauthorised_stop_fails_immediately(here: Installation) -> None:
     (here.base / "run").mkdir()
     with socket.socket(socket.AF_UNIX) as node:
         node.bind(str(here.base / "run/heartbeat.socket"))
@@ -272,7 +270,7 @@ def test_who_may_not_stop_the_node_is_told_at_once(here: Installation) -> None:
 
 
 @pytest.mark.parametrize("action", ["start", "restart", "check"])
-def test_who_may_not_read_the_keys_lacks_a_permission_and_not_a_configuration(
+def test_unreadable_keys_are_a_permission_error(
     here: Installation, action: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = str(here.base / "config/authkeys")
@@ -284,13 +282,13 @@ def test_who_may_not_read_the_keys_lacks_a_permission_and_not_a_configuration(
         return opened(name, *rest, **more)
 
     monkeypatch.setattr(os, "open", refused)
-    monkeypatch.setattr(command, "_is_hidden", lambda name: str(name) == path)
+    monkeypatch.setattr(command, "_read_denied", lambda name: str(name) == path)
     places = [f"--{name}={here.base / name}" for name in ("config", "state", "run", "log")]
     assert command.main([action, "--node=one", f"--bind={NETWORK}.1", *places]) == 4
     assert "authkeys: error: cannot be read (Permission denied)" in capsys.readouterr().err
 
 
-def test_who_is_sent_away_before_he_has_asked_learns_why(here: Installation) -> None:
+def test_client_rejected_before_its_request_gets_the_reason(here: Installation) -> None:
     (here.base / "run").mkdir()
     with socket.socket(socket.AF_UNIX) as node:
         node.bind(str(here.base / "run/heartbeat.socket"))
@@ -303,7 +301,7 @@ def test_who_is_sent_away_before_he_has_asked_learns_why(here: Installation) -> 
     assert (asking.returncode, said) == (4, "heartbeat: permission denied: too many\n")
 
 
-def test_the_time_for_which_the_daemon_gets_no_processor_does_not_count(monkeypatch, tmp_path, capsys) -> None:
+def test_timeout_excludes_time_in_which_the_daemon_gets_no_cpu(monkeypatch, tmp_path, capsys) -> None:
     starved = [3_600_000, 3_600_000, 0]
     monkeypatch.setattr(command, "START_S_MAX", 0)
     monkeypatch.setattr(command, "starved_ms", lambda _pid: starved.pop(0))

@@ -1,4 +1,4 @@
-"""ha.cf: what is understood, what is warned about, and what is refused with file, line and expectation."""
+"""Parsing of ha.cf. Errors name the file, the line and the expected input."""
 
 # ruff: noqa: E501 (the rows of the tables are read as lines)
 
@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.config.classic_lines import StonithLine
+from heartbeat.config.cib_import_settings import StonithLine
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.ha_cf_editing import without_node
-from heartbeat.config.links import ArbiterPlace, Bcast, Mcast, Ucast
-from heartbeat.tiebreak.evidence import Tiebreakers
-from ipc.problems import render
+from heartbeat.config.links import ArbiterAddress, Bcast, Mcast, Ucast
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
+from ipc.text.config_file_errors import render
 
 PATH = Path("/etc/ha.d/ha.cf")
 MINIMUM = "auto_failback on\nbcast eth0\nnode node1 node2\n"
@@ -56,7 +56,7 @@ node\t\tnode2.nyist.com
 """
 
 
-def test_the_tutorials_file_is_understood_as_printed() -> None:
+def test_tutorial_file_is_parsed_unmodified() -> None:
     found = config(TUTORIAL, "node1.nyist.com")
     assert found.nodes == ("node1.nyist.com", "node2.nyist.com")
     assert found.links == (Mcast("eth0", "225.0.100.1", 694, 1, loop=False),)
@@ -65,11 +65,11 @@ def test_the_tutorials_file_is_understood_as_printed() -> None:
     assert found.auto_failback == "on"
 
 
-def test_each_remark_behind_a_row_of_dashes_is_told_with_its_line() -> None:
+def test_each_comment_after_dashes_causes_a_warning() -> None:
     found = messages(TUTORIAL, "node1.nyist.com")
     assert found[0].startswith("/etc/ha.d/ha.cf:2: warning: unknown directive, the line is ignored: 'File'")
     assert found[2] == (
-        "/etc/ha.d/ha.cf:6: warning: keepalive: ignored what follows the value: '-------------------心跳检测时间间隔'"
+        "/etc/ha.d/ha.cf:6: warning: keepalive: ignoring the text after the value: '-------------------心跳检测时间间隔'"
     )
     assert len(found) == 8
 
@@ -87,7 +87,7 @@ def test_each_remark_behind_a_row_of_dashes_is_told_with_its_line() -> None:
         ("0.25m", 15000),
     ],
 )
-def test_durations_are_seconds_unless_a_unit_stands_behind_them(word: str, milliseconds: int) -> None:
+def test_durations_default_to_seconds(word: str, milliseconds: int) -> None:
     assert config(f"{MINIMUM}keepalive {word}\ndeadtime 60\nwarntime 30\n").keepalive == milliseconds
 
 
@@ -96,16 +96,16 @@ def test_the_order_of_directives_does_not_matter_except_for_udpport() -> None:
     assert config("\n".join(lines), "a") == config("\n".join(reversed(lines)), "a")
 
 
-def test_udpport_counts_for_the_links_that_follow_it() -> None:
+def test_udpport_applies_to_subsequent_links() -> None:
     found = parse("auto_failback on\nnode node1\nbcast eth0\nudpport 5000\nucast eth1 10.0.0.2\n")
     assert found.config is not None
     assert found.config.links == (Bcast("eth0", 694), Ucast("eth1", "10.0.0.2", 5000))
     assert [render(problem) for problem in found.problems] == [
-        "/etc/ha.d/ha.cf:4: warning: udpport comes after the link in line 3, which keeps the port known until there"
+        "/etc/ha.d/ha.cf:4: warning: udpport does not apply to the earlier link on line 3; move udpport above that line"
     ]
 
 
-def test_unset_times_follow_from_deadtime() -> None:
+def test_default_timeouts_derive_from_deadtime() -> None:
     found = config(f"{MINIMUM}deadtime 10\n")
     assert (found.keepalive, found.warntime, found.initdead) == (1000, 5000, 20_000)
 
@@ -118,14 +118,14 @@ def test_comments_tabs_carriage_returns_and_several_values_in_a_line() -> None:
     assert found.nodes == ("node1", "node2", "node3")
 
 
-def test_commas_between_values_are_those_of_the_classic_program() -> None:
+def test_commas_separate_values_as_in_classic_heartbeat() -> None:
     found = config("auto_failback on\nbcast eth0, eth1\nping 10.0.0.1,10.0.0.2\nnode node1, node2,\n")
     assert found.nodes == ("node1", "node2")
     assert found.links == (Bcast("eth0"), Bcast("eth1"))
     assert found.ping == ("10.0.0.1", "10.0.0.2")
 
 
-def test_nodes_may_be_written_in_capitals_where_the_machines_have_small_letters() -> None:
+def test_upper_case_node_names_match_lower_case_host_names() -> None:
     text = MINIMUM.replace("node node1 node2", "node NODE1 Node2\nstonith_host NODE1 fence_x ip=10.0.0.9")
     found = config(text)
     assert found.nodes == ("node1", "node2")
@@ -134,21 +134,21 @@ def test_nodes_may_be_written_in_capitals_where_the_machines_have_small_letters(
 
 
 @pytest.mark.parametrize(("given", "shown"), [("31", "31000ms"), ("30", "30000ms"), ("500ms", "500ms")])
-def test_a_warntime_out_of_range_is_told_and_keeps_no_node_off(given: str, shown: str) -> None:
+def test_out_of_range_warntime_is_only_a_warning(given: str, shown: str) -> None:
     assert config(f"{MINIMUM}warntime {given}\n").warntime == 15_000
     assert messages(f"{MINIMUM}warntime {given}\n") == [
-        f"/etc/ha.d/ha.cf:4: warning: warntime: out of range, 15000ms is used: '{shown}'; "
+        f"/etc/ha.d/ha.cf:4: warning: warntime: the value is out of range, so 15000ms is used instead: '{shown}'; "
         "expected between keepalive (1000ms) and deadtime (30000ms)"
     ]
 
 
-def test_a_udpport_behind_a_link_is_told_only_where_it_makes_a_difference() -> None:
+def test_udpport_after_a_link_warns_only_if_it_matters() -> None:
     assert messages(f"{MINIMUM}udpport 694\n") == []
-    assert "udpport comes after the link in line 2" in messages(f"{MINIMUM}udpport 695\n")[0]
+    assert "udpport does not apply to the earlier link on line 2" in messages(f"{MINIMUM}udpport 695\n")[0]
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-8-sig"])
-def test_the_file_may_be_saved_as_any_unicode(encoding: str) -> None:
+def test_unicode_encodings_are_accepted(encoding: str) -> None:
     assert parse_ha_cf(f"# über\n{MINIMUM}".encode(encoding), PATH, "node1").config == config(MINIMUM)
 
 
@@ -166,17 +166,17 @@ def test_a_watchdog_is_armed_only_where_one_is_named() -> None:
     assert config(f"{MINIMUM}watchdog /dev/watchdog\n").watchdog == "/dev/watchdog"
 
 
-def test_our_own_directives() -> None:
+def test_pacekeeper_specific_directives() -> None:
     found = config(f"{MINIMUM}crmd-restart-bound 3\nstop-grace 500ms\nstreamport 5404\n")
     assert (found.crmd_restart_bound, found.stop_grace, found.streamport) == (3000, 500, 5404)
 
 
-def test_what_decides_between_two_nodes() -> None:
+def test_two_node_tiebreaker_directives() -> None:
     found = config(
         f"{MINIMUM}ping 10.0.0.9\nping_group routers 10.0.0.7 10.0.0.8\nudpport 700\narbiter third 10.0.0.5\n"
     )
     assert found.ping == ("10.0.0.9", "10.0.0.7", "10.0.0.8")
-    assert found.arbiter == ArbiterPlace("third", "10.0.0.5", 700)
+    assert found.arbiter == ArbiterAddress("third", "10.0.0.5", 700)
     assert found.ties() == Tiebreakers("third", pings=True, wait_for_all=False)
     assert found.stop_grace == 5000, "the node that does not get the vote needs time to stop its services"
     assert config(f"{MINIMUM}arbiter third\nstop-grace 0\n").stop_grace == 0
@@ -185,7 +185,7 @@ def test_what_decides_between_two_nodes() -> None:
     assert config(f"{MINIMUM}wait_for_all two\nnode second third\n").ties() == Tiebreakers()
 
 
-def test_an_address_of_a_group_that_cannot_be_used_keeps_no_node_off() -> None:
+def test_unusable_group_address_does_not_prevent_the_start() -> None:
     """The line had no effect before, whatever was in it."""
     found = parse(f"{MINIMUM}ping_group routers 10.0.0.7 fe80::1\nping_group alone\n")
     assert found.config is not None
@@ -202,14 +202,14 @@ def test_an_address_of_a_group_that_cannot_be_used_keeps_no_node_off() -> None:
         "deadping 30", "traditional_compression on",
     ],
 )  # fmt: skip
-def test_directives_of_the_classic_program_that_do_nothing_here_are_warned_about(directive: str) -> None:
+def test_ignored_classic_directives_cause_warnings(directive: str) -> None:
     found = parse(MINIMUM + directive)
     assert found.config is not None
     assert [problem.severity for problem in found.problems] == ["warning"]
     assert f"ha.cf:4: warning: {directive.split()[0]} is not supported and ignored: " in render(found.problems[0])
 
 
-def test_a_misspelled_directive_is_told_with_the_one_that_was_meant() -> None:
+def test_misspelled_directive_gets_a_suggestion() -> None:
     assert messages(f"{MINIMUM}keepalivee 2\n") == [
         "/etc/ha.d/ha.cf:4: warning: unknown directive, the line is ignored: 'keepalivee'; "
         "expected a directive of ha.cf; did you mean keepalive?"
@@ -217,7 +217,7 @@ def test_a_misspelled_directive_is_told_with_the_one_that_was_meant() -> None:
 
 
 @pytest.mark.parametrize("line", ["crm yes", "pacemaker respawn"])
-def test_asking_for_the_controller_is_fulfilled_anyway(line: str) -> None:
+def test_directive_that_enables_the_crm_is_accepted(line: str) -> None:
     assert messages(MINIMUM + line) == [
         f"/etc/ha.d/ha.cf:4: info: {line.split()[0]} has no effect: the controller is always started"
     ]
@@ -225,65 +225,65 @@ def test_asking_for_the_controller_is_fulfilled_anyway(line: str) -> None:
 
 # Each row: a line that is wrong, as line 4 of an otherwise right file; what the message must contain.
 MALFORMED = [
-    ("arbiter node2", "ha.cf:4: error: arbiter: is a node of this cluster: 'node2'; expected a third machine"),
-    ("wait_for_all perhaps", "ha.cf:4:14: error: wait_for_all: wrong value: 'perhaps'; expected"),
-    ("keepalive 15x", "ha.cf:4:11: error: keepalive: wrong value: '15x'; expected seconds such as 2 or 0.5"),
-    ("keepalive -1", "ha.cf:4:11: error: keepalive: wrong value: '-1'; expected seconds"),
+    ("arbiter node2", "ha.cf:4: error: arbiter: must not be a cluster node: 'node2'; expected a third machine"),
+    ("wait_for_all perhaps", "ha.cf:4:14: error: wait_for_all: invalid value: 'perhaps'; expected"),
+    ("keepalive 15x", "ha.cf:4:11: error: keepalive: invalid value: '15x'; expected seconds such as 2 or 0.5"),
+    ("keepalive -1", "ha.cf:4:11: error: keepalive: invalid value: '-1'; expected seconds"),
     ("keepalive 2 3", "ha.cf:4: error: keepalive: wrong number of values: '2 3'; expected keepalive DURATION"),
     ("keepalive 1 s", "ha.cf:4: error: keepalive: wrong number of values: '1 s'; expected keepalive DURATION"),
-    ("keepalive 5.", "ha.cf:4:11: error: keepalive: wrong value: '5.'; expected seconds such as 2 or 0.5"),
-    ("keepalive 1e0", "ha.cf:4:11: error: keepalive: wrong value: '1e0'; expected seconds such as 2 or 0.5"),
+    ("keepalive 5.", "ha.cf:4:11: error: keepalive: invalid value: '5.'; expected seconds such as 2 or 0.5"),
+    ("keepalive 1e0", "ha.cf:4:11: error: keepalive: invalid value: '1e0'; expected seconds such as 2 or 0.5"),
     ("keepalive", "ha.cf:4: error: keepalive: wrong number of values; expected keepalive DURATION"),
-    ("keepalive 0", "ha.cf:4:11: error: keepalive: wrong value: '0'; expected a duration from 10ms to 24h"),
-    ("keepalive 1,5", "ha.cf:4:11: error: keepalive: wrong value: '1,5'; expected seconds such as 2 or 0.5"),
-    ("deadtime soon", "ha.cf:4:10: error: deadtime: wrong value: 'soon'; expected seconds"),
-    ("deadtime 2d", "ha.cf:4:10: error: deadtime: wrong value: '2d'; expected seconds such as 2 or 0.5, or with a unit"),
-    ("deadtime 25h", "ha.cf:4:10: error: deadtime: wrong value: '25h'; expected a duration from 20ms to 24h"),
+    ("keepalive 0", "ha.cf:4:11: error: keepalive: invalid value: '0'; expected a duration from 10ms to 24h"),
+    ("keepalive 1,5", "ha.cf:4:11: error: keepalive: invalid value: '1,5'; expected seconds such as 2 or 0.5"),
+    ("deadtime soon", "ha.cf:4:10: error: deadtime: invalid value: 'soon'; expected seconds"),
+    ("deadtime 2d", "ha.cf:4:10: error: deadtime: invalid value: '2d'; expected seconds such as 2 or 0.5, or with a unit"),
+    ("deadtime 25h", "ha.cf:4:10: error: deadtime: invalid value: '25h'; expected a duration from 20ms to 24h"),
     ("deadtime 1", "ha.cf:4: error: deadtime: too short: '1000ms'; expected more than keepalive, which is 1000ms"),
     ("initdead 10", "ha.cf:4: error: initdead: too short: '10000ms'; expected at least deadtime, which is 30000ms"),
-    ("initdead ten", "ha.cf:4:10: error: initdead: wrong value: 'ten'; expected seconds"),
-    ("udpport 0", "ha.cf:4:9: error: udpport: wrong value: '0'; expected a whole number from 1 to 65535"),
-    ("udpport 65536", "ha.cf:4:9: error: udpport: wrong value: '65536'; expected a whole number from 1 to 65535"),
-    ("udpport ha-cluster", "ha.cf:4:9: error: udpport: wrong value: 'ha-cluster'; expected a whole number"),
+    ("initdead ten", "ha.cf:4:10: error: initdead: invalid value: 'ten'; expected seconds"),
+    ("udpport 0", "ha.cf:4:9: error: udpport: invalid value: '0'; expected a whole number from 1 to 65535"),
+    ("udpport 65536", "ha.cf:4:9: error: udpport: invalid value: '65536'; expected a whole number from 1 to 65535"),
+    ("udpport ha-cluster", "ha.cf:4:9: error: udpport: invalid value: 'ha-cluster'; expected a whole number"),
     ("bcast", "ha.cf:4: error: bcast: wrong number of values; expected bcast DEVICE..."),
-    ("bcast an-interface-name-too-long", "ha.cf:4:7: error: bcast: wrong value: 'an-interface-name-too-long'; expected the name"),
-    ("bcast eth0/1", "ha.cf:4:7: error: bcast: wrong value: 'eth0/1'; expected the name of a network interface"),
+    ("bcast an-interface-name-too-long", "ha.cf:4:7: error: bcast: invalid value: 'an-interface-name-too-long'; expected the name"),
+    ("bcast eth0/1", "ha.cf:4:7: error: bcast: invalid value: 'eth0/1'; expected the name of a network interface"),
     ("mcast eth0 225.0.0.1 694 1", "ha.cf:4: error: mcast: wrong number of values: 'eth0 225.0.0.1 694 1'; expected mcast DEVICE GROUP PORT TTL LOOP"),
-    ("mcast eth0 10.0.0.1 694 1 0", "ha.cf:4:12: error: mcast: wrong value: '10.0.0.1'; expected a multicast address from 224.0.0.0"),
-    ("mcast eth0 225.0.0 694 1 0", "ha.cf:4:12: error: mcast: wrong value: '225.0.0'; expected a multicast address"),
-    ("mcast eth0 225.0.0.1 x 1 0", "error: mcast: wrong value: 'x'; expected a whole number from 1 to 65535"),
-    ("mcast eth0 225.0.0.1 694 0 0", "error: mcast: wrong value: '0'; expected a whole number from 1 to 255"),
-    ("mcast eth0 225.0.0.1 694 1 2", "error: mcast: wrong value: '2'; expected 0 or 1"),
+    ("mcast eth0 10.0.0.1 694 1 0", "ha.cf:4:12: error: mcast: invalid value: '10.0.0.1'; expected a multicast address from 224.0.0.0"),
+    ("mcast eth0 225.0.0 694 1 0", "ha.cf:4:12: error: mcast: invalid value: '225.0.0'; expected a multicast address"),
+    ("mcast eth0 225.0.0.1 x 1 0", "error: mcast: invalid value: 'x'; expected a whole number from 1 to 65535"),
+    ("mcast eth0 225.0.0.1 694 0 0", "error: mcast: invalid value: '0'; expected a whole number from 1 to 255"),
+    ("mcast eth0 225.0.0.1 694 1 2", "error: mcast: invalid value: '2'; expected 0 or 1"),
     ("ucast eth0", "ha.cf:4: error: ucast: wrong number of values: 'eth0'; expected ucast DEVICE ADDRESS"),
-    ("ucast eth0 10.0.0.256", "ha.cf:4:12: error: ucast: wrong value: '10.0.0.256'; expected an IPv4 address"),
-    ("ucast eth0 239.0.0.1", "ha.cf:4:12: error: ucast: wrong value: '239.0.0.1'; expected the IPv4 address of one host"),
-    ("ucast eth0 255.255.255.255", "ha.cf:4:12: error: ucast: wrong value: '255.255.255.255'; expected the IPv4 address of one"),
-    ("ucast eth0 0.0.0.0", "ha.cf:4:12: error: ucast: wrong value: '0.0.0.0'; expected the IPv4 address of one host"),
-    ("ucast eth0 10.0.0.0/24", "ha.cf:4:12: error: ucast: wrong value: '10.0.0.0/24'; expected an IPv4 address"),
-    ("auto_failback maybe", "ha.cf:4:15: error: auto_failback: wrong value: 'maybe'; expected on, off or legacy"),
+    ("ucast eth0 10.0.0.256", "ha.cf:4:12: error: ucast: invalid value: '10.0.0.256'; expected an IPv4 address"),
+    ("ucast eth0 239.0.0.1", "ha.cf:4:12: error: ucast: invalid value: '239.0.0.1'; expected an IPv4 unicast address"),
+    ("ucast eth0 255.255.255.255", "ha.cf:4:12: error: ucast: invalid value: '255.255.255.255'; expected an IPv4 unicast address"),
+    ("ucast eth0 0.0.0.0", "ha.cf:4:12: error: ucast: invalid value: '0.0.0.0'; expected an IPv4 unicast address"),
+    ("ucast eth0 10.0.0.0/24", "ha.cf:4:12: error: ucast: invalid value: '10.0.0.0/24'; expected an IPv4 address"),
+    ("auto_failback maybe", "ha.cf:4:15: error: auto_failback: invalid value: 'maybe'; expected on, off or legacy"),
     ("node", "ha.cf:4: error: node: wrong number of values; expected node NAME..."),
-    ("node bad/name", "ha.cf:4:6: error: node: wrong value: 'bad/name'; expected a node name as `uname -n` prints it"),
-    ("node node2", "ha.cf:4: error: node: given before, in line 3: 'node2'; expected each node once"),
-    ("node NODE2", "ha.cf:4: error: node: differs from another only in upper and lower case: 'NODE2'; expected each node once; node2 is in line 3"),
-    ("node node3;node4", "ha.cf:4:6: error: node: wrong value: 'node3;node4'; expected a node name"),
-    ("logfile /var/log/", "ha.cf:4:9: error: logfile: wrong value: '/var/log/'; expected the path of a file, not of a directory"),
-    ("logfile ha-log", "ha.cf:4:9: error: logfile: wrong value: 'ha-log'; expected an absolute path"),
+    ("node bad/name", "ha.cf:4:6: error: node: invalid value: 'bad/name'; expected a node name as `uname -n` prints it"),
+    ("node node2", "ha.cf:4: error: node: already listed on line 3: 'node2'; expected unique node names"),
+    ("node NODE2", "ha.cf:4: error: node: two node names are the same except for upper and lower case: 'NODE2'; expected unique node names; the name node2 is already on line 3"),
+    ("node node3;node4", "ha.cf:4:6: error: node: invalid value: 'node3;node4'; expected a node name"),
+    ("logfile /var/log/", "ha.cf:4:9: error: logfile: invalid value: '/var/log/'; expected the path of a file, not of a directory"),
+    ("logfile ha-log", "ha.cf:4:9: error: logfile: invalid value: 'ha-log'; expected an absolute path"),
     ("logfile /a /b", "ha.cf:4: error: logfile: wrong number of values: '/a /b'; expected logfile PATH"),
-    ("debugfile debug", "ha.cf:4:11: error: debugfile: wrong value: 'debug'; expected an absolute path"),
-    ("logfacility local9", "ha.cf:4:13: error: logfacility: wrong value: 'local9'; expected a syslog facility"),
-    ("debug 256", "ha.cf:4:7: error: debug: wrong value: '256'; expected a whole number from 0 to 255"),
+    ("debugfile debug", "ha.cf:4:11: error: debugfile: invalid value: 'debug'; expected an absolute path"),
+    ("logfacility local9", "ha.cf:4:13: error: logfacility: invalid value: 'local9'; expected a syslog facility"),
+    ("debug 256", "ha.cf:4:7: error: debug: invalid value: '256'; expected a whole number from 0 to 255"),
     ("ping", "ha.cf:4: error: ping: wrong number of values; expected ping ADDRESS..."),
-    ("ping 10.0.0", "ha.cf:4:6: error: ping: wrong value: '10.0.0'; expected an IPv4 address"),
+    ("ping 10.0.0", "ha.cf:4:6: error: ping: invalid value: '10.0.0'; expected an IPv4 address"),
     ("stonith baytech", "ha.cf:4: error: stonith: wrong number of values: 'baytech'; expected stonith TYPE CONFIGFILE"),
-    ("stonith baytech conf", "ha.cf:4:17: error: stonith: wrong value: 'conf'; expected an absolute path"),
+    ("stonith baytech conf", "ha.cf:4:17: error: stonith: invalid value: 'conf'; expected an absolute path"),
     ("stonith_host *", "ha.cf:4: error: stonith_host: wrong number of values: '*'; expected stonith_host HOST|* TYPE"),
-    ("stonith_host a/b ssh x", "ha.cf:4:14: error: stonith_host: wrong value: 'a/b'; expected the node that reaches the device, or *"),
+    ("stonith_host a/b ssh x", "ha.cf:4:14: error: stonith_host: invalid value: 'a/b'; expected the name of the node that can access the fence device, or *"),
     ("stonith_host node3 ssh x", "ha.cf:4: error: stonith_host: no such node: 'node3'; expected one of node1, node2, or * for all"),
-    ("realtime perhaps", "ha.cf:4:10: error: realtime: wrong value: 'perhaps'; expected on or off"),
-    ("rtprio 100", "ha.cf:4:8: error: rtprio: wrong value: '100'; expected a whole number from 1 to 99"),
-    ("streamport -5", "ha.cf:4:12: error: streamport: wrong value: '-5'; expected a whole number"),
-    ("stop-grace x", "ha.cf:4:12: error: stop-grace: wrong value: 'x'; expected seconds"),
-    ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: a word is no plain text; expected printable characters in UTF-8"),
+    ("realtime perhaps", "ha.cf:4:10: error: realtime: invalid value: 'perhaps'; expected on or off"),
+    ("rtprio 100", "ha.cf:4:8: error: rtprio: invalid value: '100'; expected a whole number from 1 to 99"),
+    ("streamport -5", "ha.cf:4:12: error: streamport: invalid value: '-5'; expected a whole number"),
+    ("stop-grace x", "ha.cf:4:12: error: stop-grace: invalid value: 'x'; expected seconds"),
+    ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: the line contains an invalid character; expected printable characters in UTF-8"),
     ("keepalive 2\0", "ha.cf:4: error: the line contains a NUL byte; expected text"),
 ]  # fmt: skip
 
@@ -298,28 +298,26 @@ def test_a_malformed_line_is_refused_with_file_line_and_expectation(line: str, e
 @pytest.mark.parametrize(
     ("text", "node", "expected"),
     [
-        ("auto_failback on\nbcast eth0\n", "a", "/etc/ha.d/ha.cf: error: no node directive; expected node NAME"),
+        ("auto_failback on\nbcast eth0\n", "a", "/etc/ha.d/ha.cf: error: no node directive; expected a line 'node NAME'"),
         ("auto_failback on\nnode a b\n", "a", "/etc/ha.d/ha.cf: error: no link directive; expected at least one of bcast"),
         ("auto_failback on\nbcast eth0\nnode a b\n", "c", "ha.cf:3: error: node: this machine is not among the nodes: 'c'"),
         ("", "a", "/etc/ha.d/ha.cf: error: no node directive"),
         ("#" * 300_000, "a", "/etc/ha.d/ha.cf: error: the file is too long; expected at most 262144 bytes"),
     ],
 )  # fmt: skip
-def test_a_file_that_lacks_something_is_refused(text: str, node: str, expected: str) -> None:
+def test_incomplete_file_is_rejected(text: str, node: str, expected: str) -> None:
     assert parse(text, node).config is None
     assert any(expected in message for message in messages(text, node)), messages(text, node)
 
 
-def test_all_problems_of_a_file_are_told_together_in_the_order_of_lines() -> None:
+def test_all_problems_are_reported_in_line_order() -> None:
     found = messages("udpport x\nnode a/b\nserial /dev/ttyS0\nauto_failback perhaps\n")
     assert [message.split(":")[1] for message in found] == ["1", "2", "3", "4", " error"]
 
 
-def test_a_value_given_twice_is_warned_about_and_the_last_one_counts() -> None:
+def test_duplicate_directive_warns_and_the_last_value_wins() -> None:
     text = f"{MINIMUM}deadtime 20\ndeadtime 10\n"
-    assert messages(text) == [
-        "/etc/ha.d/ha.cf:5: warning: deadtime is given again (first in line 4); the last one counts"
-    ]
+    assert messages(text) == ["/etc/ha.d/ha.cf:5: warning: deadtime is already set on line 4; the last value is used"]
     assert config(text).deadtime == 10_000
 
 
@@ -334,8 +332,9 @@ def test_a_comment_may_begin_in_the_middle_of_a_word_as_in_the_classic_program(t
     assert config(text).deadtime == 10_000
     assert config(text).ping == ("10.0.0.9",)
     assert messages(text)[0] == (
-        "/etc/ha.d/ha.cf:4: warning: deadtime: a comment begins in the middle of a word; the word ends there; "
-        "expected a blank before #"
+        "/etc/ha.d/ha.cf:4: warning: deadtime: '#' in the middle of a word begins a comment; "
+        "the rest of the line is ignored; "
+        "expected a space before #"
     )
 
 
@@ -349,11 +348,11 @@ def test_a_comment_may_be_in_any_encoding_and_a_value_may_not() -> None:
     assert comment.problems == ()
     value = parse_ha_cf(f"{MINIMUM}stonith_host * fence_x name=gr\u00fcn\n".encode("latin-1"), PATH, "node1")
     assert [render(problem) for problem in value.problems] == [
-        "/etc/ha.d/ha.cf:4: error: a word is no plain text; expected printable characters in UTF-8"
+        "/etc/ha.d/ha.cf:4: error: the line contains an invalid character; expected printable characters in UTF-8"
     ]
 
 
-def test_a_node_is_taken_out_of_the_file_and_all_else_stays_as_it_was() -> None:
+def test_removing_a_node_preserves_the_rest_of_the_file() -> None:
     before = (
         "# node2 was bought in spring\nnode node1\tnode2 node3 # node2 too\nNode node2-----the old one\n"
         "stonith_host node2 fence_x port=1\nstonith_host * fence_x port=2\nucast eth0 node2\n"

@@ -8,20 +8,20 @@ import pytest
 from msgspec.structs import replace
 
 from crmd.messages import NodeFiles
-from heartbeat.checks import check_files
 from heartbeat.config.authkeys import parse_authkeys
-from heartbeat.crypto.key_box import KeyLock
-from heartbeat.daemon import reload_guard, shell
+from heartbeat.crypto.key_wrapping import WrappingKeyPair
+from heartbeat.daemon import base_daemon, reload_safety_check
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.loop import HeartbeatDaemon
-from heartbeat.daemon.reload import FilesInForce, read_again
-from heartbeat.daemon.watchdog_feeder import keep
+from heartbeat.daemon.native_stack import HeartbeatDaemon
+from heartbeat.daemon.reload import ActiveConfig, prepare_reload
+from heartbeat.daemon.watchdog_feeder import save_reset_promise
 from heartbeat.events import DurableState
 from heartbeat.file_changes import FilesTaken, TakeFiles
-from heartbeat.network.links import LastHeard, planned
-from heartbeat.realtime import boot_clock
-from ipc.directories import NodeDirectories
-from tests.unit.heartbeat.test_alike import member, told
+from heartbeat.network.links import LastHeard, plan_links
+from heartbeat.preflight_checks import check_files
+from heartbeat.realtime_scheduling import boot_clock
+from ipc.files.node_directories import NodeDirectories
+from tests.unit.heartbeat.test_cluster_wide_settings import member, told
 from tests.unit.heartbeat.test_daemon import free_port
 
 OLD, REPLACED = "auth 1\n1 sha1 old\n", "auth 1\n1 sha1 new\n"
@@ -29,7 +29,7 @@ ADDED, SELECTED, DROPPED = f"{OLD}2 sha1 new\n", "auth 2\n1 sha1 old\n2 sha1 new
 
 
 def shown(text):
-    return KeyLock().show(parse_authkeys(text.encode(), Path("authkeys")).keys)
+    return WrappingKeyPair().show(parse_authkeys(text.encode(), Path("authkeys")).keys)
 
 
 def write_files(path, keys=OLD, more=""):
@@ -47,17 +47,17 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
     log, applied = Log("n1", None, None, None, path / "log"), []
 
     async def reload():
-        place = shell.NodePlace("n1", directories, None, is_machine=False)
+        place = base_daemon.LocalNode("n1", directories, None, is_machine=False)
         daemon = HeartbeatDaemon(place, files.config, files.keys, DurableState(), log)
         layer = SimpleNamespace(view=SimpleNamespace(names=members), quorum=SimpleNamespace(quorate=True))
-        vars(daemon).update(_layer=layer, _take=lambda ready, _: applied.append(ready.discard()))
+        vars(daemon).update(_layer=layer, _apply_config=lambda ready, _: applied.append(ready.discard()))
         write_files(path, new, more)
         return await daemon.reload(TakeFiles(force=force))
 
     answer = asyncio.run(reload())
     log.close()
     assert answer.ok == bool(applied)
-    assert answer.ok or reload_guard.OVERRIDE in answer.problems
+    assert answer.ok or reload_safety_check.OVERRIDE in answer.problems
     return answer.ok
 
 
@@ -77,7 +77,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
 )
 def test_keys_are_applied_only_if_the_peer_stays_connected(tmp_path, monkeypatch, old, new, peer, is_safe):
     trials = {"n2": FilesTaken(0, True, keys=shown(new), keys_in_force=shown(peer))} if peer else {}
-    monkeypatch.setattr(reload_guard, "member_trials", lambda _: trials)
+    monkeypatch.setattr(reload_safety_check, "member_trials", lambda _: trials)
     assert is_applied(tmp_path, old, new) == is_safe
 
 
@@ -93,14 +93,14 @@ def test_node_lines_must_not_cost_quorum(tmp_path):
 
 def test_a_trial_reports_the_link_and_watchdog_that_a_restart_would_lose(tmp_path):
     directories, files = write_files(tmp_path, more="watchdog /dev/watchdog\n")
-    keep(tmp_path, 5000)
-    (plan,) = planned(files.config.links)
+    save_reset_promise(tmp_path, 5000)
+    (plan,) = plan_links(files.config.links)
     link = SimpleNamespace(plan=plan, heard={"n2": LastHeard("127.0.0.2", boot_clock())})
-    running = FilesInForce("n1", None, directories, files.config, files.keys, (link,))
-    assert read_again(TakeFiles(trial=True), running, KeyLock(), None).restart_risks == ()
+    running = ActiveConfig("n1", None, directories, files.config, files.keys, (link,))
+    assert prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks == ()
     (tmp_path / "ha.cf").write_text("node n1 n2\nucast lo 127.0.0.1\n")
-    links, watchdog = read_again(TakeFiles(trial=True), running, KeyLock(), None).restart_risks
-    assert "none of the links on which it hears n2" in links
+    links, watchdog = prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks
+    assert "none of the links that currently connect that node to n2" in links
     assert "has no watchdog" in watchdog
 
 

@@ -1,4 +1,4 @@
-"""Two nodes after every single cut and crash: who serves, by what decides between them."""
+"""The outcome of every single link failure and crash in a two-node cluster, for each tiebreaker."""
 
 from pathlib import Path
 from random import Random
@@ -8,34 +8,36 @@ import pytest
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import KnownDown
 from heartbeat.packets import WITHOUT_ARBITER
-from heartbeat.tiebreak.evidence import Tiebreakers
+from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from tests.unit.heartbeat.pair import ARBITER, NODES, ROUTER, TIES, Pair, outcome, ways
 
-PAGE = Path(__file__).parents[3] / "docs" / "user" / "two-nodes.md"
+PAGE = Path(__file__).parents[3] / "docs" / "user" / "quorum.md"
 
 ROWS = {
-    "n1 loses its power, or hangs": ("n1",),
-    "n1 reaches nobody: its port, its cable": ("n1-",),
-    "n1 is not heard by n2, but hears it": ("n1>n2",),
-    "the nodes don't hear each other; everything else works": ("n1-n2",),
-    "the address does not answer n1, or nobody": ("n1-router",),
-    "the arbiter is off, or out of reach of n1": ("n1-arbiter",),
-    "the address is off, then n1 loses its power": (ROUTER, "n1"),
-    "the arbiter is off, then n1 loses its power": (ARBITER, "n1"),
-    "the arbiter is off, then the nodes don't hear each other": (ARBITER, "n1-n2"),
+    "n1 loses power or hangs": ("n1",),
+    "n1 loses all connectivity": ("n1-",),
+    "packets from n1 to n2 are dropped": ("n1>n2",),
+    "only the path between the nodes fails": ("n1-n2",),
+    "the ping address is unreachable": ("n1-router",),
+    "the arbiter is unreachable": ("n1-arbiter",),
+    "the ping address is down, then n1 loses power": (ROUTER, "n1"),
+    "the arbiter is down, then n1 loses power": (ARBITER, "n1"),
+    "the arbiter is down, then the path between the nodes fails": (ARBITER, "n1-n2"),
 }
-"""What the manual says has happened, and what that is here."""
+"""The simulated faults for each row of the manual's table."""
+
+OUTCOMES = {"n1": "n1 continues", "n2": "n2 continues", "both, apart": "split brain", "both, together": "no change"}
 
 
 def table() -> list[str]:
-    """As it stands in the manual."""
-    lines = ["| what happens | neither | `ping` | `arbiter` |", "|---|---|---|---|"]
+    """Return the table that the manual must contain."""
+    lines = ["| Failure | No tiebreaker | Ping address | Arbiter |", "|---|---|---|---|"]
     for text, strikes in ROWS.items():
-        lines.append("| " + " | ".join((text, *(outcome(ties, *strikes) for ties in TIES.values()))) + " |")
+        lines.append("| " + " | ".join((text, *(OUTCOMES[outcome(ties, *strikes)] for ties in TIES.values()))) + " |")
     return lines
 
 
-def test_the_manual_has_what_really_happens() -> None:
+def test_table_in_the_manual_matches_the_simulation() -> None:
     expected = "\n".join(table())
     assert expected in PAGE.read_text(encoding="utf-8"), f"{PAGE.name} needs this table:\n{expected}"
 
@@ -59,13 +61,13 @@ def test_with_an_arbiter_exactly_one_side_serves_after_every_single_fault(strike
 
 
 @pytest.mark.parametrize("strike", [*CRASHES, *ISOLATIONS, *ways(*NODES, ROUTER)])
-def test_with_an_address_alone_only_a_cut_between_the_nodes_leaves_both(strike: str) -> None:
+def test_with_a_ping_address_only_a_partition_between_the_nodes_causes_split_brain(strike: str) -> None:
     said = outcome(TIES["ping"], strike)
     assert said != "nobody"
     assert (said == "both, apart") == (strike == "n1-n2")
 
 
-def test_a_router_that_restarts_stops_nobody_even_when_a_node_dies_meanwhile() -> None:
+def test_router_restart_stops_no_node_even_if_a_peer_dies_meanwhile() -> None:
     pair = Pair(TIES["ping"])
     pair.together()
     pair.strike(ROUTER)
@@ -81,7 +83,7 @@ def test_a_router_that_restarts_stops_nobody_even_when_a_node_dies_meanwhile() -
     assert pair.serving() == ["n2"], "it has been found that this node may go on"
 
 
-def test_a_node_that_was_cut_off_from_everything_serves_again_with_the_other() -> None:
+def test_isolated_node_resumes_service_after_rejoining() -> None:
     for ties in (TIES["ping"], TIES["arbiter"]):
         pair = Pair(ties)
         pair.together()
@@ -94,7 +96,7 @@ def test_a_node_that_was_cut_off_from_everything_serves_again_with_the_other() -
         assert pair.in_one_view()
 
 
-def test_who_comes_up_alone_after_losing_does_not_serve_beside_the_winner() -> None:
+def test_loser_that_restarts_alone_runs_no_resources() -> None:
     """Its reset has not mended the network: without the vote it would have the winner fenced, and so on."""
     pair = Pair(TIES["arbiter"], fencing=True)
     pair.together()
@@ -110,7 +112,7 @@ def test_who_comes_up_alone_after_losing_does_not_serve_beside_the_winner() -> N
         assert pair.serving() == [winner]
 
 
-def test_who_was_reset_while_both_went_on_does_not_have_the_winner_fenced() -> None:
+def test_node_reset_during_split_brain_does_not_fence_the_winner() -> None:
     pair = Pair(TIES["neither"], fencing=True)
     pair.together()
     pair.strike("n1-n2")
@@ -173,7 +175,7 @@ def check(pair: Pair) -> None:
 
 
 @pytest.mark.parametrize("seeds", [range(start, start + 10) for start in range(0, 40, 10)])
-def test_whatever_happens_no_two_nodes_go_on_beside_an_arbiter(seeds: range) -> None:
+def test_arbiter_prevents_split_brain_under_random_faults(seeds: range) -> None:
     for seed in seeds:
         pair = histories(seed)
         pair.heal()
@@ -182,14 +184,14 @@ def test_whatever_happens_no_two_nodes_go_on_beside_an_arbiter(seeds: range) -> 
         assert pair.serving() == list(NODES), "\n".join(pair.trace[-40:])
 
 
-def test_a_node_whose_partner_has_no_arbiter_goes_on_without_one() -> None:
+def test_arbiter_is_ignored_if_the_peer_does_not_use_it() -> None:
     """As in a cluster of two versions: the other one will never ask."""
     pair = Pair(TIES["arbiter"])
     pair.boot("n1")
     pair.ties = TIES["neither"]
     pair.boot("n2")
     pair.run(12_000)
-    assert any("n2 does not ask the arbiter" in line for line in pair.trace)
+    assert any("has no effect because n2 does not use it" in line for line in pair.trace)
     pair.crash("n2")
     pair.run(1500)
     assert pair.serving() == ["n1"]

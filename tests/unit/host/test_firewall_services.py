@@ -1,11 +1,11 @@
-"""The services for firewalld that the packages bring."""
+"""The packaged firewalld service definitions."""
 
 from pathlib import Path
 
 from lxml import etree
 
 from console.privileged.__main__ import PORT
-from crmd.remote_access.machines import DEFAULT_PORT
+from crmd.remote_access.remote_node_certificates import DEFAULT_PORT
 from heartbeat.config.links import UDP_PORT_DEFAULT
 from host.joining.connection import PORT_DEFAULT
 
@@ -18,7 +18,7 @@ def ports(name):
     }
 
 
-def test_they_open_the_ports_that_are_used():
+def test_services_open_the_cluster_ports():
     streams = {("tcp", port) for port in (UDP_PORT_DEFAULT, PORT_DEFAULT, DEFAULT_PORT)}
     assert ports("pacekeeper") == {("udp", UDP_PORT_DEFAULT), *streams}
     assert ports("pacekeeper-console") == {("tcp", PORT)}

@@ -1,4 +1,4 @@
-"""Which node of a classic Heartbeat may come over now, and what it begins with."""
+"""Migration from Heartbeat: node order, initial CIB and rollback."""
 
 import os
 from collections.abc import Callable
@@ -8,24 +8,26 @@ import pytest
 
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
-from cib.values.other_manager_mark import OTHER_MANAGER
-from crmd.classic.files import read_plan
+from cib.values.other_manager_attribute import OTHER_MANAGER
+from crmd.classic_import.input_files import read_plan
 from heartbeat.config.ha_cf import parse_ha_cf
-from host.adopting import from_heartbeat, heartbeat_here
-from host.adopting.from_heartbeat import Classic, against, first_cib
-from ipc.directories import NodeDirectories
+from host.adoption import from_heartbeat, heartbeat_control
+from host.adoption.from_heartbeat import HeartbeatCluster, first_cib, migration_objections
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure
 from manage.configuration.verify import verify_cib
-from manage.ground.failure import Failure
 
 HERE = os.uname().nodename
 HA_CF = "keepalive 1\ndeadtime 9\nbcast lo\n{}node " + HERE + " other\n"
 
 
-def classic(directory: Path, lines: str, held: str, active: tuple[str, ...] = ("other",), extra: str = "") -> Classic:
+def classic(
+    directory: Path, lines: str, held: str, active: tuple[str, ...] = ("other",), extra: str = ""
+) -> HeartbeatCluster:
     (directory / "haresources").write_text(lines.replace("HERE", HERE))
     config = parse_ha_cf(HA_CF.format(extra).encode(), directory / "ha.cf", HERE).config
     plan = read_plan(directory, config.for_import())
-    return Classic(config, False, plan, held, active, False)
+    return HeartbeatCluster(config, False, plan, held, active, False)
 
 
 @pytest.mark.parametrize(
@@ -36,23 +38,23 @@ def classic(directory: Path, lines: str, held: str, active: tuple[str, ...] = ("
         ("HERE 10.0.0.80\n", "none", ""),
         ("HERE 10.0.0.80\n", "local", "other would take them over"),
         ("other 10.0.0.80\n", "all", "other would take them over"),
-        ("HERE 10.0.0.80\nother 10.0.0.81\n", "local", "both run services"),
+        ("HERE 10.0.0.80\nother 10.0.0.81\n", "local", "running both on this node and on other"),
         ("HERE 10.0.0.80\nother 10.0.0.81\n", "all", "other would take them over"),
         ("HERE 10.0.0.80\nother 10.0.0.81\n", "transition", "starting or moving"),
     ],
 )
-def test_the_node_that_runs_nothing_goes_first(tmp_path, lines, held, why):
-    found = [finding.text for finding in against(classic(tmp_path, lines, held))]
+def test_idle_node_migrates_first(tmp_path, lines, held, why):
+    found = [finding.text for finding in migration_objections(classic(tmp_path, lines, held))]
     assert [why in text for text in found] == ([True] if why else [])
 
 
-def test_the_last_node_goes_with_its_services(tmp_path):
-    assert list(against(classic(tmp_path, "HERE 10.0.0.80\n", "all", active=()))) == []
+def test_last_node_migrates_with_its_services(tmp_path):
+    assert list(migration_objections(classic(tmp_path, "HERE 10.0.0.80\n", "all", active=()))) == []
 
 
-def test_a_watchdog_is_in_the_way(tmp_path):
-    (found,) = against(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
-    assert "resets this machine when Heartbeat ends" in found.text
+def test_watchdog_blocks_the_migration(tmp_path):
+    (found,) = migration_objections(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
+    assert "would reset this machine when Heartbeat exits" in found.text
 
 
 def test_the_first_node_begins_in_maintenance_with_all_nodes_marked(tmp_path):
@@ -66,7 +68,7 @@ def test_the_first_node_begins_in_maintenance_with_all_nodes_marked(tmp_path):
     assert [report for report in verify_cib(data) if report.code.startswith("schema.")] == []
 
 
-def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path, monkeypatch):
+def test_failed_start_restores_heartbeat_and_its_files(tmp_path, monkeypatch):
     done = []
 
     def note(name: str) -> Callable[..., None]:
@@ -76,12 +78,12 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
         raise Failure(1, "there is no room")
 
     for name in ("end", "start"):
-        monkeypatch.setattr(heartbeat_here, name, note(name))
-    monkeypatch.setattr(heartbeat_here, "starts_at_boot", lambda: True)
-    monkeypatch.setattr(from_heartbeat.machine, "claim", fail)
-    monkeypatch.setattr(from_heartbeat.machine, "release", note("release"))
-    monkeypatch.setattr(from_heartbeat.service, "stop", note("stop"))
-    monkeypatch.setattr(from_heartbeat.service, "enable", note("enable"))
+        monkeypatch.setattr(heartbeat_control, name, note(name))
+    monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
+    monkeypatch.setattr(from_heartbeat.system_setup, "claim", fail)
+    monkeypatch.setattr(from_heartbeat.system_setup, "release", note("release"))
+    monkeypatch.setattr(from_heartbeat.node_service_control, "stop", note("stop"))
+    monkeypatch.setattr(from_heartbeat.node_service_control, "enable", note("enable"))
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     directories.config.mkdir()
     (directories.config / "ha.cf").write_text("as it was")
@@ -95,12 +97,12 @@ def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path,
 
 
 @pytest.mark.parametrize("stonith", ["", "stonith_host * ssh other\n"])
-def test_the_way_back_leads_to_fencing_where_ha_cf_has_it(tmp_path, monkeypatch, stonith):
-    for module, name in ((heartbeat_here, "end"), (from_heartbeat.machine, "claim")):
+def test_rollback_leads_to_fencing_if_ha_cf_configures_it(tmp_path, monkeypatch, stonith):
+    for module, name in ((heartbeat_control, "end"), (from_heartbeat.system_setup, "claim")):
         monkeypatch.setattr(module, name, lambda **_: None)
     for name in ("enable", "start"):
-        monkeypatch.setattr(from_heartbeat.service, name, lambda: None)
-    monkeypatch.setattr(heartbeat_here, "starts_at_boot", lambda: True)
+        monkeypatch.setattr(from_heartbeat.node_service_control, name, lambda: None)
+    monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     directories.config.mkdir()
     (directories.config / "ha.cf").write_text(HA_CF.format(stonith))

@@ -1,4 +1,4 @@
-"""Our unit beside a classic Heartbeat's, and what comes with it."""
+"""Installation of Pacekeeper's systemd unit alongside Heartbeat's."""
 
 import os
 import subprocess
@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from host.placing import node_unit, system_files
+from host.install import heartbeat_unit, system_files
 from lrmd.agent_path import provide_commands
 
 
@@ -17,50 +17,50 @@ def places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path,
     link.parent.mkdir(parents=True)
     theirs.parent.mkdir()
     theirs.write_text("[Unit]\nDescription=Heartbeat\n")
-    monkeypatch.setattr(node_unit, "_PLACE", ours)
-    monkeypatch.setattr(node_unit, "_OTHERS", (theirs,))
+    monkeypatch.setattr(heartbeat_unit, "_PLACE", ours)
+    monkeypatch.setattr(heartbeat_unit, "_OTHERS", (theirs,))
     return ours, theirs, link
 
 
-def test_an_update_renews_our_unit_only_where_it_is_in_force(places):
+def test_update_rewrites_the_unit_only_where_it_is_in_use(places):
     ours, _, _ = places
-    node_unit.offer()
+    heartbeat_unit.install_if_free()
     assert not ours.exists()
     ours.write_text("[Unit]\nDescription=Pacekeeper cluster node\n")
-    node_unit.offer()
+    heartbeat_unit.install_if_free()
     assert "StateDirectoryMode=0750" in ours.read_text()
 
 
-def test_an_update_leaves_it_masked(places):
+def test_update_keeps_the_unit_masked(places):
     ours, theirs, _ = places
     theirs.unlink()
     ours.symlink_to(os.devnull)
-    node_unit.offer()
+    heartbeat_unit.install_if_free()
     assert ours.is_symlink()
 
 
-def test_a_link_that_was_made_for_one_never_starts_the_other(places):
+def test_enabling_one_unit_never_starts_the_other(places):
     ours, theirs, link = places
-    node_unit.place()
+    heartbeat_unit.place()
     link.symlink_to(ours)
-    node_unit.take_back()
+    heartbeat_unit.restore_classic()
     assert not link.is_symlink()
 
     link.symlink_to(theirs)
-    node_unit.withdraw()
+    heartbeat_unit.withdraw()
     assert link.is_symlink()
     theirs.unlink()
-    node_unit.offer()
+    heartbeat_unit.install_if_free()
     assert (ours.exists(), link.is_symlink()) == (True, False)
 
 
-def test_the_target_for_what_agents_need_is_made_where_all_others_go_before_it(tmp_path):
+def test_resource_agents_deps_target_is_generated_at_lowest_priority(tmp_path):
     for path, text in system_files.units(tmp_path / "system", Path("/usr/sbin")).items():
         system_files.write(path, text)
     subprocess.run([tmp_path / "system-generators/pacekeeper", "normal", "early", tmp_path], check=True)
     assert (tmp_path / "resource-agents-deps.target").read_text().splitlines()[0] == "[Unit]"
 
 
-def test_alerts_may_enter_the_directory_of_our_commands(tmp_path):
+def test_alert_agents_can_access_the_command_directory(tmp_path):
     (tmp_path / "commands").mkdir(mode=0o750)
     assert provide_commands(tmp_path / "commands", []).stat().st_mode & 0o777 == 0o755

@@ -1,4 +1,4 @@
-"""An agent for the worker's tests: says which process it is in, and leaves there what its action names."""
+"""A test agent that reports its process ID and leaks the kind of process state that its action names."""
 
 import os
 import signal
@@ -12,7 +12,7 @@ _kept: list[object] = []
 
 
 def main(argv: Sequence[str]) -> int:
-    """`nothing` leaves nothing."""
+    """Run an action. The action `nothing` leaks no state."""
     sys.stdout.write(f"{os.getpid()} {os.environ.get('WORD', '')}\n")
     match argv[1]:
         case "a daemon":

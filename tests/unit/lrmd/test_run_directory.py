@@ -1,14 +1,14 @@
-"""What the executor writes down, and what a successor reads."""
+"""The state that the executor saves in its run directory and reads after a restart."""
 
 import os
 import subprocess
 from pathlib import Path
 
-from ipc.directories import NodeDirectories
-from ipc.note import Note
-from ipc.units import Milliseconds
+from ipc.files.node_directories import NodeDirectories
+from ipc.log.record import Note
+from ipc.time_units import Milliseconds
 from lrmd.events import NoteOperation, SavedHead
-from lrmd.run_directory import RunDirectory, process_start_time
+from lrmd.saved_state_files import RunDirectory, process_start_time
 from tests.unit.lrmd.node import STAMP, Node, operation
 
 
@@ -18,7 +18,7 @@ def opened(path: Path, problems: list[Note] | None = None) -> RunDirectory:
     return RunDirectory(directories, (problems if problems is not None else []).append)
 
 
-def test_what_was_saved_is_read_again(tmp_path: Path) -> None:
+def test_saved_state_round_trips(tmp_path: Path) -> None:
     first = opened(tmp_path)
     first.load()
     node = Node.ready()
@@ -36,13 +36,13 @@ def test_what_was_saved_is_read_again(tmp_path: Path) -> None:
     assert opened(tmp_path).load()[0].resources == ()
 
 
-def test_a_noted_process_that_still_runs_is_found_alive(tmp_path: Path) -> None:
+def test_recorded_process_that_still_runs_is_alive(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
     with subprocess.Popen(["sleep", "30"]) as process:
         try:
-            directory.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
-            directory.note_pid(3, process.pid)
+            directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+            directory.record_pid(3, process.pid)
             recovered, alive = opened(tmp_path).load()
             leftover = recovered.leftovers[0]
             assert (leftover.run_id, leftover.call_id, leftover.pid, leftover.alive) == (3, 8, process.pid, True)
@@ -52,14 +52,14 @@ def test_a_noted_process_that_still_runs_is_found_alive(tmp_path: Path) -> None:
             process.kill()
     recovered, alive = opened(tmp_path).load()
     assert [each.alive for each in recovered.leftovers] == [False]
-    directory.clear_note(3)
+    directory.clear_operation(3)
     assert opened(tmp_path).load()[0].leftovers == ()
 
 
-def test_an_agent_that_was_never_let_go_is_not_alive(tmp_path: Path) -> None:
+def test_agent_that_was_never_released_to_run_is_not_alive(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
-    directory.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+    directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
     recovered, alive = opened(tmp_path).load()
     assert [(each.pid, each.alive) for each in recovered.leftovers] == [(0, False)]
     assert alive == {}
@@ -68,18 +68,18 @@ def test_an_agent_that_was_never_let_go_is_not_alive(tmp_path: Path) -> None:
 def test_another_process_with_the_same_pid_is_not_taken_for_the_agent(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     directory.load()
-    directory.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
-    directory.note_pid(3, os.getpid())
+    directory.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+    directory.record_pid(3, os.getpid())
     assert directory.is_leader_alive(3, os.getpid())
     assert not directory.is_leader_alive(3, os.getppid())
     assert not directory.is_leader_alive(4, os.getpid())
 
 
-def test_what_another_life_of_the_machine_wrote_is_gone(tmp_path: Path) -> None:
+def test_state_from_a_previous_boot_is_discarded(tmp_path: Path) -> None:
     first = opened(tmp_path)
     first.load()
     first.save_order(("vip",))
-    first.note(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
+    first.record_operation(NoteOperation(3, 8, operation("db", "start"), Milliseconds(500)))
     (tmp_path / "run/lrmd/life").write_text("another boot\n", encoding="utf-8")
     recovered, _ = opened(tmp_path).load()
     assert recovered.active_order == ()

@@ -1,4 +1,4 @@
-"""Agents that are not there, and parameters that they need or don't know, are told before they are written."""
+"""Missing agents and missing or unknown parameters are reported before a commit."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_installed_and_shipped_agents_are_listed_together() -> None:
     assert "IPaddr2" in agent_types("ocf", "pacekeeper")
 
 
-def test_a_shipped_agent_tells_its_parameters_without_a_process() -> None:
+def test_builtin_metadata_is_read_without_a_subprocess() -> None:
     found = read_metadata("ocf", "heartbeat", "IPaddr2")
     assert found is not None
     assert "ip" in {parameter.name for parameter in found.parameters}
@@ -78,17 +78,20 @@ def test_a_misspelt_agent_is_an_error_with_the_nearest_name() -> None:
     ]
 
 
-def test_what_must_be_unique_is_refused_a_second_time() -> None:
+def test_duplicate_unique_parameter_is_rejected() -> None:
     address, mount = "IPaddr2 params ip=192.0.2.10", "Filesystem params directory=/srv fstype=ext4 device=/dev/"
     stop = "op stop timeout=100s"
     assert sentences(f"primitive vip2 ocf:pacekeeper:{address} {stop}", base=TWO_NODES) == [
-        "error: primitive 'vip2': ip=192.0.2.10 is that of vip as well: 'ip' must be unique"
+        "error: primitive 'vip2': ip=192.0.2.10 is also used by vip, but 'ip' must be unique"
     ]
     [told] = sentences(*(f"primitive {name} ocf:pacekeeper:{mount}{name} {stop}" for name in ("sda", "sdb")))
-    assert told == "warning: primitive 'sdb': directory=/srv is that of sda as well: no node may run both"
+    assert (
+        told == "warning: primitive 'sdb': directory=/srv is also used by sda. "
+        "Make sure that these resources never run on the same node"
+    )
 
 
-def test_a_value_that_was_no_more_unique_before_is_only_warned_of() -> None:
+def test_existing_duplicate_is_only_a_warning() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     for name in ("one", "two"):
         copy.enter(f"primitive {name} ocf:pacekeeper:IPaddr2 params ip=192.0.2.10 nic=eth0 op stop timeout=100s")
@@ -97,13 +100,13 @@ def test_a_value_that_was_no_more_unique_before_is_only_warned_of() -> None:
     assert [report.severity for report in check_agents(copy, None)] == ["warning"]
 
 
-def test_an_agent_that_only_the_executor_finds_is_none() -> None:
+def test_agent_known_only_to_the_executor_is_accepted() -> None:
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.enter("primitive y ocf:heartbeat:Dumy")
     assert check_agents(copy, KnowsDumy()) == []
 
 
-def test_a_misspelt_provider_and_a_class_that_nothing_runs_are_errors() -> None:
+def test_misspelt_provider_and_unsupported_class_are_errors() -> None:
     provider, standard = sentences("primitive a ocf:heartbeet:Dummy", "primitive b upstart:nginx")
     assert "there is no provider 'heartbeet' on this node; did you mean 'heartbeat'?" in provider
     assert "the class 'upstart' is not supported" in standard
@@ -116,12 +119,13 @@ def test_a_unit_that_systemd_starts_at_boot_is_warned_of(tmp_path: Path, monkeyp
     (tmp_path / "multi-user.target.wants").mkdir()
     (tmp_path / "multi-user.target.wants/web.service").symlink_to(tmp_path / "web.service")
     assert sentences(*(f"primitive {unit} op stop timeout=100s" for unit in ("a systemd:web", "b systemd:db"))) == [
-        "warning: primitive 'a': systemd starts web with multi-user.target, whatever the cluster does: "
-        "`systemctl disable web` on every node"
+        "warning: primitive 'a': systemd starts web automatically (through multi-user.target), "
+        "so the service can run on several nodes at once and corrupt shared data. "
+        "Disable the unit: run 'systemctl disable web' on every node"
     ]
 
 
-def test_a_unit_that_goes_with_another_is_disabled_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_advice_is_to_disable_the_parent_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As Debian's PostgreSQL: a generator ties each database to postgresql.service, which runs nothing."""
     own, generated = tmp_path / "system", tmp_path / "generator"
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", f"{own}:{generated}")
@@ -133,11 +137,16 @@ def test_a_unit_that_goes_with_another_is_disabled_there(tmp_path: Path, monkeyp
     timely = "op stop timeout=100s"
     assert sentences(f"primitive a systemd:db@main {timely}") == []
     (own / "multi-user.target.wants/db.service").symlink_to(own / "db.service")
-    disable = "with multi-user.target, whatever the cluster does: `systemctl disable db` on every node"
+    disable = (
+        "automatically (through multi-user.target), "
+        "so the service can run on several nodes at once and corrupt shared data. "
+        "Disable the unit: run 'systemctl disable db' on every node"
+    )
     assert sentences(f"primitive a systemd:db@main {timely}", f"primitive b systemd:db {timely}") == [
         f"warning: primitive 'a': systemd starts db@main {disable}",
         f"warning: primitive 'b': systemd starts db {disable}",
-        "warning: primitive 'b': db runs nothing itself, so that a failure is not noticed; what runs is db@main",
+        "warning: primitive 'b': db is a wrapper unit without processes, so a failure goes unnoticed. "
+        "Use db@main as the resource instead",
     ]
     (own / "db@.service").write_text("[Unit]\nPartOf=db.service\n[Service]\nExecStart=/usr/bin/db %i\n")
     assert sentences(f"primitive b systemd:db {timely}") == [f"warning: primitive 'b': systemd starts db {disable}"]
@@ -165,28 +174,32 @@ APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->a
 @pytest.mark.parametrize(
     ("units", "name", "told"),
     [
-        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["`systemctl disable web`"]),
+        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["'systemctl disable web'"]),
         (
             {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"},
             "www",
-            ["only while it is enabled: configure systemd:web"],
+            ["only while web is enabled. Use the agent systemd:web instead"],
         ),
-        ({**WEB, **SOCKET}, "web", ["`systemctl disable --now web.socket`"]),
+        ({**WEB, **SOCKET}, "web", ["'systemctl disable --now web.socket'"]),
         ({**WEB, **SOCKET, "web.socket": "[Socket]\nAccept=yes\n"}, "web", []),
         ({**WEB, **SOCKET, "web.socket": "[Socket]\nService=other.service\n"}, "web", []),
         ({**WEB, "web.socket": "[Socket]\n"}, "web", []),
-        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["`systemctl disable --now daily.timer`"]),
-        ({**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"}, "web", ["web.path starts web"]),
+        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["'systemctl disable --now daily.timer'"]),
+        (
+            {**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"},
+            "web",
+            ["web.path can start web"],
+        ),
         (
             {"web.service": "[Unit]\nRequires=web.socket\n", "web.socket": "[Socket]\n"},
             "web",
-            ["put systemd:web.socket before it"],
+            ["Create a systemd:web.socket resource, and list it before this resource in a group"],
         ),
-        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app`"]),
+        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app'"]),
         ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
     ],
 )
-def test_other_names_and_other_starters_of_a_unit_are_seen(
+def test_unit_aliases_and_activators_are_detected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str], name: str, told: list[str]
 ) -> None:
     with_units(tmp_path, monkeypatch, units)
@@ -201,19 +214,18 @@ def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, mon
     assert sentences(line) == []
     with_units(tmp_path, monkeypatch, {"multi-user.target.wants/nginx.service": "->nginx.service"})
     assert sentences(line) == [
-        "warning: primitive 'a': systemd starts nginx with multi-user.target, beside the server that this agent runs: "
-        "`systemctl disable --now nginx` on every node"
+        "warning: primitive 'a': systemd starts nginx automatically (through multi-user.target), "
+        "and this resource starts a second instance of the same server. Two instances can corrupt shared data. "
+        "Stop and disable the unit: run 'systemctl disable --now nginx' on every node"
     ]
 
 
-def test_a_stop_that_would_have_the_node_fenced_too_early_is_warned_of(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_short_stop_timeout_gives_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
     (tmp_path / "web.service").write_text("[Service]\n")
     assert sentences("primitive a systemd:web") == [
-        "warning: primitive 'a': a stop that takes more than 20s has failed, for which the node is fenced; "
-        "the agent advises 100s: `crm configure default-timeouts a`"
+        "warning: primitive 'a': the default stop timeout is 20s, but the agent advises 100s. "
+        "If a stop times out, the node is fenced. Apply the advised timeouts: run 'crm configure default-timeouts a'"
     ]
     assert sentences("primitive a systemd:web op stop timeout=30s") == []
     assert sentences("op_defaults timeout=2min", "primitive a systemd:web") == []
@@ -239,7 +251,7 @@ echo '</parameters></resource-agent>'
 
 
 @pytest.mark.parametrize("given", ["ip=192.0.2.1 size=1", "ipaddr=192.0.2.1 length=1"])
-def test_of_two_names_of_one_parameter_one_is_enough(tmp_path: Path, given: str) -> None:
+def test_either_alias_satisfies_a_required_parameter(tmp_path: Path, given: str) -> None:
     (tmp_path / "ocf/resource.d/own/Own").write_text(BOTH_NAMES)
     assert sentences(f"primitive d ocf:own:Own params {given}") == []
     assert sentences("primitive d ocf:own:Own params ip=192.0.2.1") == [
@@ -251,6 +263,6 @@ def test_parameters_may_come_from_the_template() -> None:
     assert sentences("rsc_template t ocf:own:Own params disk=/dev/sdb", "primitive d @t") == []
 
 
-def test_what_was_there_before_is_left_in_peace() -> None:
+def test_unchanged_resources_are_not_checked() -> None:
     base = TWO_NODES.replace('type="Dummy"', 'type="Gone"')
     assert sentences("property no-quorum-policy=stop", base=base) == []

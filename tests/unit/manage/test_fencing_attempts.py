@@ -1,13 +1,13 @@
-"""Failed attempts at a node are one line, and no trouble any more once it was fenced."""
+"""Failed fencing attempts are summarised per node and cleared by a successful attempt."""
 
 from __future__ import annotations
 
+from manage.status.display_options import ShowOptions
 from manage.status.fencing_attempts import failed_attempts
 from manage.status.fencing_text import fencing_blocks
-from manage.status.finding import WRONG
 from manage.status.health import findings
+from manage.status.health_finding import WRONG
 from manage.status.model import FencingView
-from manage.status.options import ShowOptions
 from manage.status.reader import read_status
 from stonith.messages import FencingState
 
@@ -32,15 +32,15 @@ def test_attempts_that_failed_are_one_line_and_one_finding() -> None:
     assert len(lines) == 1
     assert "reboot of beta failed" in lines[0]
     assert "(3 times since '" in lines[0]
-    assert wrong == ["fencing of beta has failed 3 times (no reason was told)"]
+    assert wrong == ["fencing of beta has failed 3 times (no reason was reported)"]
 
 
-def test_a_node_that_was_fenced_at_last_is_no_trouble_any_more() -> None:
+def test_successful_fencing_clears_the_finding() -> None:
     lines, wrong = told(action("success", 40, kind="off"), action("failed", 30), action("failed", 10, "gamma"))
     assert lines[0].endswith("(a later attempt succeeded)")
-    assert wrong == ["fencing of gamma has failed (no reason was told)"]
+    assert wrong == ["fencing of gamma has failed (no reason was reported)"]
 
 
-def test_a_failure_after_a_success_counts_and_switching_on_is_no_fencing() -> None:
+def test_later_failure_counts_and_power_on_is_not_fencing() -> None:
     records = [action("success", 40, kind="on"), action("failed", 30), action("success", 20)]
     assert [attempts.overcome for attempts in failed_attempts(records)] == [False]

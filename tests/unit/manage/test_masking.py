@@ -1,4 +1,4 @@
-"""A secret is masked alike on every way out of the configuration."""
+"""Secrets are masked in every output format."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections.abc import Callable
 
 import pytest
 
-from cib.catalogue.setting import Setting
-from console.drafts.fields import field_of
-from manage.comparison import configuration_text
+from cib.catalogue.option_definition import Setting
+from console.drafts.form_fields import field_of
 from manage.configuration.as_json import json_of
 from manage.configuration.show import text_of, xml_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import MASK, PATTERNS, shown
-from manage.report.masking import Masking
+from manage.report.secret_masking import Masking
+from manage.text_diff import configuration_text
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -28,7 +28,7 @@ WAYS_OUT: dict[str, Callable[[WorkingCopy], str]] = {
 
 
 @pytest.mark.parametrize("way", WAYS_OUT)
-def test_a_secret_is_masked_on_every_way_out(way: str) -> None:
+def test_secret_is_masked_in_every_output(way: str) -> None:
     pairs = "".join(f'<nvpair id="s-{name}" name="{name}" value="hidden"/>' for name in NAMES)
     ip = '<nvpair id="vip-instance_attributes-ip"'
     shown = WAYS_OUT[way](WorkingCopy.from_bytes(TWO_NODES.replace(ip, pairs + ip).encode()))
@@ -53,7 +53,7 @@ def test_a_secret_is_masked_on_every_way_out(way: str) -> None:
         "check --password hush",
     ],
 )
-def test_a_password_inside_of_a_value_is_shown_nowhere_and_outlives_a_load_of_what_was_shown(tmp_path, value):
+def test_embedded_password_is_masked_and_survives_a_reload(tmp_path, value):
     (path := tmp_path / "cib.xml").write_text(TWO_NODES)
     assert not run(path, f'configure primitive share Dummy params fake="{value}"').failed
     lines = run(path, "configure show share").out

@@ -1,11 +1,11 @@
-"""A restart that nobody has to end."""
+"""A pause stops a resource temporarily and expires automatically."""
 
 from __future__ import annotations
 
 import datetime
 
-from manage.actions.safe_restart import PAUSE, end_pause, pause
-from manage.configuration.plan import actions_of
+from manage.actions.restart_with_ban import PAUSE, end_pause, pause
+from manage.configuration.predicted_actions import actions_of
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.console.clusters import WELL
 

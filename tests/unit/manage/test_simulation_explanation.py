@@ -1,4 +1,4 @@
-"""crm_simulate --explain: why a resource is where, why not elsewhere, and what would have to change."""
+"""`crm_simulate --explain` explains a resource's placement and how to change it."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from manage.ground.failure import Failure
-from manage.simulation.explanation import explain
+from manage.common.tool_error import Failure
+from manage.simulation.placement_explanation import explain
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
@@ -26,20 +26,20 @@ def explained(text: str, resource: str = "r", node: str = "") -> list[str]:
     return explain(cluster, resource, node)
 
 
-def test_the_first_line_is_the_answer_and_every_constraint_is_told_with_what_it_adds() -> None:
+def test_explanation_has_a_summary_and_each_constraint_score() -> None:
     lines = explained("location near r 50 n2\nlocation away r -20 n1\nhistory n2 r start 0\nhistory n1 r monitor 7")
     assert lines == [
         "r runs on n2 because it has its highest score there (50, n1: -20): +50 location near.",
         "  n1: score -20",
         "    Not usable: its score there is below zero (-20)",
-        "      To change it: Raise one of the contributions above zero",
+        "      To change it: Change the constraints so that its total score is not negative",
         "    -20 location away -> -20",
-        "  n2: score 50 (chosen, it is there now)",
+        "  n2: score 50 (chosen, current node)",
         "    +50 location near -> 50",
     ]
 
 
-def test_a_ban_is_told_with_what_would_have_to_change() -> None:
+def test_ban_is_shown_with_a_remedy() -> None:
     lines = explained("location never r -INFINITY n1", node="N1")
     assert lines[0] == "r is not on n1 because location constraint never forbids n1."
     assert lines[1] == "  To change it: If it may run there, delete the constraint: run 'crm configure delete never'"
@@ -57,7 +57,7 @@ def test_a_ban_is_told_with_what_would_have_to_change() -> None:
         ),
     ],
 )
-def test_a_node_that_can_run_nothing_says_why_and_what_to_do(state: str, why: str, remedy: str) -> None:
+def test_unavailable_node_is_shown_with_a_reason_and_remedy(state: str, why: str, remedy: str) -> None:
     assert explained(state, node="n3")[:2] == [f"r is not on n3 because {why}.", f"  To change it: {remedy}"]
 
 
@@ -65,40 +65,40 @@ def test_a_node_that_can_run_nothing_says_why_and_what_to_do(state: str, why: st
     ("situation", "outcome"),
     [
         ("history n1 r start 0", "r runs on n1 because"),
-        ("history n1 r start 0\nlocation l r -INFINITY n1", "r moves from n1 to n2 because location constraint l"),
-        ("history n1 r start 0\noption stop-all-resources=true", "r is stopped on n1 because stop-all-resources"),
+        ("history n1 r start 0\nlocation l r -INFINITY n1", "r will move from n1 to n2 because location constraint l"),
+        ("history n1 r start 0\noption stop-all-resources=true", "r will stop on n1 because stop-all-resources"),
         ("option stop-all-resources=true", "r is stopped because stop-all-resources is true."),
         (
             "defaults rsc is-managed=false\nhistory n1 r start 0",
             "r is left as it is on n1 because is-managed is false.",
         ),
-        ("quorum no", "r is stopped: it can't start on n1 because the cluster has no quorum."),
+        ("quorum no", "r is stopped: it cannot start on n1 because the cluster has no quorum."),
     ],
 )
-def test_the_first_line_says_what_becomes_of_it(situation: str, outcome: str) -> None:
+def test_first_line_states_the_planned_action(situation: str, outcome: str) -> None:
     assert explained(situation)[0].startswith(outcome)
 
 
-def test_all_parts_of_a_group_or_clone_are_told() -> None:
+def test_all_group_members_and_clone_instances_are_explained() -> None:
     lines = explained("primitive s ocf:heartbeat:Dummy\ngroup g r s", "g")
-    assert lines[0] == "g is placed so: n1: r, s"
-    assert "s is started on n1 because it follows r in group g." in lines
+    assert lines[0] == "g is placed on n1: r, s"
+    assert "s will start on n1 because it follows r in group g." in lines
     lines = explained("primitive s ocf:heartbeat:Dummy\nclone c s", "s")
-    assert lines[0] == "s is placed so: n2: s:0; n1: s:1"
+    assert lines[0] == "s is placed on n2: s:0; n1: s:1"
 
 
-def test_what_is_not_there_is_told_with_what_is_meant_perhaps() -> None:
+def test_unknown_name_gets_a_suggestion() -> None:
     with pytest.raises(Failure, match="there is no resource 'x'"):
         explained("", "x")
     with pytest.raises(Failure, match="there is no node 'n9'"):
         explained("", "r", "n9")
 
 
-def test_the_tool_explains_after_the_summary_or_quietly_alone(
+def test_explanation_follows_the_summary_unless_quiet(
     tmp_path: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = new_lab(tmp_path, capsys, monkeypatch)
-    answer = "a is started on n1 because n1 and n2 are equally good, and n1 comes first in the order of names."
+    answer = "a will start on n1 because n1 and n2 have the same score, and n1 sorts first by name."
     assert lab.run("--run", "--explain", "a", "n1").part("Explanation:")[0] == answer
     assert lab.run("--explain=a", "n1").out.startswith(answer)
     assert lab.run("-Q", "--explain=a", "n1").out.startswith(answer)

@@ -1,4 +1,4 @@
-"""IPaddr2 as far as no kernel is needed: parameters and packets."""
+"""The IPaddr2 agent's parameters and packets, without kernel calls."""
 
 import socket
 import struct
@@ -6,24 +6,25 @@ from collections.abc import Callable
 
 import pytest
 
-from ocf import IPaddr2, netlink
+from ocf import IPaddr2
 from ocf.agent import Exit
-from ocf.arp import gratuitous_frames
+from ocf.lib import netlink
+from ocf.lib.arp import gratuitous_frames
 from tests.unit.ocf.call import call
 
 
 @pytest.mark.parametrize(
     ("parameters", "reason"),
     [
-        ({"ip": "10.0.0.256"}, "parameter ip: '10.0.0.256' is no IPv4 or IPv6 address"),
-        ({"ip": "10.0.0.1", "cidr_netmask": "33"}, "'33' is no prefix length from 1 to 32"),
-        ({"ip": "10.0.0.1", "cidr_netmask": "255.0.255.0"}, "'255.0.255.0' is no prefix length"),
-        ({"ip": "fd00::1", "cidr_netmask": "255.255.0.0"}, "is no prefix length from 1 to 128"),
+        ({"ip": "10.0.0.256"}, "parameter ip: '10.0.0.256' is not an IPv4 or IPv6 address"),
+        ({"ip": "10.0.0.1", "cidr_netmask": "33"}, "'33' is not a prefix length from 1 to 32"),
+        ({"ip": "10.0.0.1", "cidr_netmask": "255.0.255.0"}, "'255.0.255.0' is not a prefix length"),
+        ({"ip": "fd00::1", "cidr_netmask": "255.255.0.0"}, "is not a prefix length from 1 to 128"),
         ({"ip": "10.0.0.1", "arp_count": "x"}, "parameter arp_count: 'x' is not a whole number"),
         ({"nic": "eth0"}, "parameter ip is required"),
     ],
 )
-def test_wrong_parameters_of_ipaddr2_are_named(parameters: dict[str, str], reason: str) -> None:
+def test_invalid_parameters_are_reported(parameters: dict[str, str], reason: str) -> None:
     said = call(IPaddr2.AGENT, "validate-all", parameters)
     assert said.code == Exit.NOT_CONFIGURED
     assert reason in said.errors
@@ -74,15 +75,18 @@ class Answers:
         return lambda *_: None
 
 
-def test_a_dump_during_which_something_changed_is_asked_for_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupted_netlink_dump_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
     interrupted = 0x10
     kernel = Answers((interrupted, ["10.0.0.8"]), (interrupted, []), (0, ["10.0.0.8", "10.0.0.9"]), (0, []))
-    monkeypatch.setattr("ocf.netlink.socket.socket", kernel)
+    monkeypatch.setattr("ocf.lib.netlink.socket.socket", kernel)
     found = netlink.Kernel().addresses("10.0.0.9")
     assert [address.ip for address in found] == ["10.0.0.9"]
 
 
-def test_tables_that_never_rest_are_an_error_and_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ocf.netlink.socket.socket", Answers(*[(0x10, [])] * 100))
+def test_repeatedly_interrupted_dump_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("ocf.lib.netlink.socket.socket", Answers(*[(0x10, [])] * 100))
     said = call(IPaddr2.AGENT, "monitor", {"ip": "10.0.0.9"})
-    assert (said.code, said.errors) == (Exit.GENERIC, "ocf-exit-reason:the kernel's tables change all the time\n")
+    assert (said.code, said.errors) == (
+        Exit.GENERIC,
+        "ocf-exit-reason:netlink dump was repeatedly interrupted by network changes\n",
+    )

@@ -10,27 +10,13 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
-from ocf import (
-    Dummy,
-    Filesystem,
-    IPaddr2,
-    anything,
-    controld,
-    exportfs,
-    iproute,
-    nfsserver,
-    nginx,
-    routing,
-    system_files,
-    unmounting,
-    vmac,
-    web_server,
-)
+from ocf import Dummy, Filesystem, IPaddr2, anything, controld, exportfs, nfsserver, nginx, routing, vmac
 from ocf.agent import Exit
-from ocf.machine_addresses import why_permanent
-from ocf.mount_identity import WantedMount
-from ocf.mounts import parse_mountinfo
-from ocf.netlink import Address, KernelInterface, NoSuchNamespace
+from ocf.lib import iproute, system_config_files, unmounting, web_server
+from ocf.lib.machine_addresses import why_permanent
+from ocf.lib.mount_matching import WantedMount
+from ocf.lib.mounts import parse_mountinfo
+from ocf.lib.netlink import Address, KernelInterface, NoSuchNamespace
 from tests.unit.ocf.call import call
 
 ADDRESS = Address("192.0.2.1", "192.0.2.1", 24, "eth0", 2, "", tentative=False, duplicate=False, first=True)
@@ -42,7 +28,7 @@ KEYFILE = "/etc/NetworkManager/system-connections/lan.nmconnection"
 @pytest.fixture(autouse=True)
 def write(tmp_path, monkeypatch):
     """Redirect the machine's configuration files to an empty directory, and return a function that writes one."""
-    monkeypatch.setattr(system_files, "glob", Mock(glob=lambda pattern: map(str, tmp_path.glob(pattern[1:]))))
+    monkeypatch.setattr(system_config_files, "glob", Mock(glob=lambda pattern: map(str, tmp_path.glob(pattern[1:]))))
     monkeypatch.setattr("ocf.agent._DEFAULT_STATE_DIRECTORY", str(tmp_path))
     for variable in ("PACEKEEPER_CONFIG_DIR", "COROSYNC_MAIN_CONFIG_FILE"):
         monkeypatch.delenv(variable, raising=False)
@@ -127,7 +113,7 @@ def test_stop_succeeds_in_a_missing_namespace(monkeypatch):
 def test_mount_of_the_machine_is_kept(write, monkeypatch, directory, device, unmounts):
     write("/etc/fstab", "own /home tmpfs defaults")
     monkeypatch.setattr(Filesystem, "read_mounts", lambda: parse_mountinfo(f"9 1 0:9 / {directory} rw - tmpfs own rw"))
-    monkeypatch.setattr(Filesystem, "claim_of", claim := Mock(return_value=None))
+    monkeypatch.setattr(Filesystem, "find_owned_mounts", claim := Mock(return_value=None))
     said = call(Filesystem.AGENT, "stop", {"directory": directory, "device": device, "fstype": "tmpfs"})
     assert (said.code, claim.called) == (Exit.OK, unmounts)
 
@@ -172,7 +158,7 @@ def test_invalid_resource_keeps_the_nfs_server(monkeypatch, tmp_path):
     monkeypatch.setattr(nfsserver, "_RUNTIME", tmp_path)
     monkeypatch.setattr(nfsserver, "_is_installed", lambda: True)
     monkeypatch.setattr(nfsserver, "read_mounts", list)
-    monkeypatch.setattr(nfsserver, "nfs_clients", Mock())
+    monkeypatch.setattr(nfsserver, "nfs_lock_recovery", Mock())
     monkeypatch.setattr(nfsserver, "_stop_units", stop := Mock())
     assert call(nfsserver.AGENT, "stop", {"nfs_shared_infodir": "relative"}).code == Exit.OK
     stop.assert_not_called()
@@ -188,7 +174,7 @@ def test_start_does_not_overwrite_a_foreign_pid_file(write, monkeypatch):
 def test_web_server_with_another_configuration_is_kept(write, monkeypatch, tmp_path, running, stopped):
     command = f"nginx: master process nginx -c {write(f'/{running}', '')}\0"
     found = web_server.RunningServer(Mock(pid=-1), tmp_path / "pid", "/usr/sbin/nginx", "http://127.0.0.1")
-    monkeypatch.setattr(web_server, "_look", lambda *_: found)
+    monkeypatch.setattr(web_server, "_server_from_pidfile", lambda *_: found)
     monkeypatch.setattr(web_server, "read_state", lambda path: command if path.name == "cmdline" else None)
     monkeypatch.setattr("ocf.processes.end", end := Mock(return_value=[]))
     said = call(nginx.AGENT, "stop", {"httpd": "/bin/true", "configfile": str(write("/own.conf", ""))})
@@ -201,7 +187,7 @@ def test_boot_mount_of_the_same_disk_is_kept(write, monkeypatch, options, claime
     view = Mock(
         is_ours=True, mounts=parse_mountinfo("8 1 8:1 / /home rw - ext4 disk rw\n9 1 8:1 / /data rw - ext4 disk rw")
     )
-    monkeypatch.setattr(unmounting, "all_views", lambda: [view])
-    monkeypatch.setattr("ocf.devices.disk_types", lambda: {"ext4"})
-    claim = unmounting.claim_of("/data", WantedMount("disk", "ext4", bind=False), "/")
+    monkeypatch.setattr(unmounting, "all_mount_tables", lambda: [view])
+    monkeypatch.setattr("ocf.lib.block_devices.disk_types", lambda: {"ext4"})
+    claim = unmounting.find_owned_mounts("/data", WantedMount("disk", "ext4", bind=False), "/")
     assert [claim.covers(view, mount) for mount in view.mounts] == [claimed, True]

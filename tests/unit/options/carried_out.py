@@ -1,6 +1,6 @@
-"""Settings for which a controller, an executor or a fencer has to do its part: the real cores, on the stage.
+"""Test cases for options that the controller, executor or fencer implements, run in a simulated cluster.
 
-What is seen is what agents and fencing devices are made to do, and when. Times are whole seconds of simulated time.
+Each case observes the calls to agents and fence devices. Times are whole seconds of simulated time.
 """
 
 import asyncio
@@ -13,18 +13,18 @@ from pathlib import Path
 from lxml import etree
 
 from cib.configuration import cluster_options, node_id
+from cib.property_requests import set_property
 from cib.requests import Request
-from cib.settings import set_property
-from cib.typed.status_view import resource_history
-from crmd.daemon.daily_check import DailyCheck
-from crmd.daemon.input_writer import InputWriter
+from cib.typed_views.status_view import resource_history
+from crmd.daemon.daily_fencing_check import DailyFencingCheck
 from crmd.daemon.nightly_drill import NightlyDrill
-from crmd.daemon.pe_inputs import InputFiles
+from crmd.daemon.scheduler_input_files import InputFiles
+from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.events import ClientAsked, FromHeartbeat
 from crmd.messages import ApplyCib, Fence
 from heartbeat.messages import SelfReset, SelfResets
-from lab.simulator.agents import AgentFault
-from lab.simulator.stage import Stage
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit, OperationStatus
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmd.test_health_monitor import Dc as HealthDc
@@ -38,11 +38,11 @@ FENCED = f"option stonith-enabled=true; {DEVICE}"
 A = f"primitive a {AGENT} op monitor interval=10s"
 ON_N3 = "location l a 50 n3"
 TRUE = -1
-"""In `Stage.results`: the agent answers what is true."""
+"""The value in `Stage.results` that makes an agent report the resource's actual state."""
 
 
 class Watched(Stage):
-    """Knows what each agent was asked, and when. n1 becomes DC."""
+    """A simulated cluster that records every agent call with its time. n1 becomes DC."""
 
     def __init__(self, configuration: str, nodes: tuple[str, ...] = NODES) -> None:
         root = read(configuration.replace("; ", "\n")).root
@@ -63,11 +63,11 @@ class Watched(Stage):
         return self
 
     def times(self, what: str, since: int = 0) -> list[int]:
-        """When agents were asked something that begins so."""
+        """Return the times of the agent calls that start with `what`."""
         return [round((at - since) / 1000) for at, asked in self.asked if asked.startswith(what) and at >= since]
 
     def fenced(self, since: int = 0) -> list[int]:
-        """When a device was begun to be asked."""
+        """Return the times at which fence agents were started."""
         lines = (line.split() for line in self.trace if " fence agent " in line)
         return [round((int(words[0]) - since) / 1000) for words in lines if words[4] in ("reboot", "off")]
 
@@ -90,7 +90,7 @@ def effect(place: str, name: str, seen: dict[str | None, object]) -> Callable:
     return enter
 
 
-# nodes that come and go
+# joining and leaving nodes
 
 
 @effect("cluster", "dc-deadtime", {None: [0], "20s": [20]})
@@ -216,7 +216,7 @@ def at_which_hours_devices_are_checked(setting):
 
     def is_due(hour: int) -> bool:
         now, at = (cluster.state("n1"), cluster.controller("n1").document), datetime(2030, 1, 1, hour, tzinfo=UTC)
-        return DailyCheck(lambda: now, print, print, print, lambda: at).is_due()
+        return DailyFencingCheck(lambda: now, print, print, print, lambda: at).is_due()
 
     return list(filter(is_due, range(24)))
 
@@ -245,7 +245,7 @@ def who_is_let_in_by_a_device(setting):
     return sorted(line.split()[3] for line in cluster.trace if " lets " in line)
 
 
-# deciding and ordering
+# scheduling and action requests
 
 
 @effect("cluster", "cluster-recheck-interval", {None: 0, "10s": 3})
@@ -274,7 +274,7 @@ def when_an_order_without_an_answer_counts_as_failed(setting):
 
 
 def _four(action: str, setting: str, meta: str = "") -> Watched:
-    """Two resources on each of two nodes, for which an action takes three seconds."""
+    """Return a cluster with two resources on each of two nodes, where `action` takes three seconds."""
     lines = [f"primitive r{n} {AGENT} meta {meta}; location l{n} r{n} 50 n{n % 2 + 1}" for n in range(4)]
     cluster = Watched("; ".join((f"{UNFENCED} {setting}", *lines)), ("n1", "n2"))
     cluster.results = {(node, f"r{n}", action): (TRUE, 3000) for n in range(4) for node in cluster.names}
@@ -335,7 +335,7 @@ def how_many_of_three_inputs_are_kept(setting):
         writer = InputWriter(InputFiles(directory), written.put_nowait)
         for number in range(3):
             writer.keep(number, "input", b"<cib/>", 1, limit)
-        writer.keep(3, "error", b"<cib/>", 1, 1)  # when this one is written, those before it are
+        writer.keep(3, "error", b"<cib/>", 1, 1)  # written last, so it marks completion
         writing = asyncio.create_task(writer.run())
         while "pe-error" not in (await written.get()).text:
             pass
@@ -428,7 +428,7 @@ def where_a_resource_is_monitored(setting):
 
 
 class _Promoting(Watched):
-    """Its agent knows that it is promoted."""
+    """A cluster whose agent reports the promoted role."""
 
     monitor_says = OcfExit.OK
 
@@ -462,6 +462,15 @@ def _slow_start(setting: str, for_s: int) -> Watched:
 @effect("operation", "timeout", {None: ["n3"], "5s": ["n1"]})
 def where_a_resource_runs_that_starts_slowly_on_one_node(setting):
     return _slow_start(setting, for_s=12).where("a")
+
+
+@effect("operation", "tolerated-failures", {None: 10, "2": 30})
+def when_a_failing_monitor_causes_a_stop(setting):
+    stage = Watched(f"{UNFENCED}; {A} {setting}; {ON_N3}").up()
+    stage.results["n3", "a", "monitor"] = (OcfExit.GENERIC, 10)
+    while not stage.times("stop a") and len(stage.times("monitor a")) < 6:
+        stage.run(100)
+    return stage.times("stop a")[0] - stage.times("monitor a")[0]
 
 
 @effect("operation", "record-pending", {None: ["start"], "false": []})

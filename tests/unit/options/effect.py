@@ -1,4 +1,4 @@
-"""One row of the tables: a situation, and what is seen in it by the value of one setting."""
+"""A test case for one option: a scenario and the expected outcome for each value."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -9,6 +9,6 @@ class Effect(NamedTuple):
     """cluster, resource, clone, group, device or operation."""
     name: str
     play: Callable[[str], object]
-    """Is given `NAME=VALUE`, or nothing where it is not set, and returns what is seen."""
+    """Runs the scenario with `NAME=VALUE`, or an empty string for the default, and returns the outcome."""
     seen: dict[str | None, object]
-    """By value; None: not set."""
+    """The expected outcome for each value. None means that the option is not set."""

@@ -1,4 +1,4 @@
-"""Both ends of a link, over real TLS on loopback; and the relay of tools, over a real socket."""
+"""Remote node connections over real TLS on loopback, and the relay of tool requests over a real socket."""
 
 import asyncio
 import socket
@@ -7,16 +7,17 @@ from contextlib import asynccontextmanager, closing
 import pytest
 
 from cib.configuration import MachineAddress
-from crmd.daemon import link_stream
-from crmd.daemon.machine_dialing import MachineDialing, Stranger
+from crmd.daemon import remote_node_stream
+from crmd.daemon.remote_node_connector import RemoteNodeConnector, UntrustedRemoteNode
 from crmd.messages import Done, FromBundle, UpdateAttribute
-from crmd.remote_access.machines import DIRECTORY, machine_context
+from crmd.remote_access.remote_node_certificates import DIRECTORY, machine_context
 from crmd.remote_messages import Here, Knock, Owned, ToolBytes, Trust
 from crmd.wire import decode_reply, encode
-from ipc import exit_codes, unix
-from manage.actions.remote_machines import issue_for, provide_authority
-from remoted import listener, tool_relay
-from remoted.trust import change_trust
+from ipc import exit_codes
+from ipc.transport import unix_sockets
+from manage.actions.remote_node_certificates import issue_for, provide_authority
+from remoted import cli_request_relay, tls_listener
+from remoted.trusted_ca_certificates import change_trust
 
 WAIT_S = 30
 GOODBYE = bytes((21, 3, 3, 0, 2, 1, 0))
@@ -38,11 +39,11 @@ async def machine(config):
     links = asyncio.Queue()
     with socket.create_server(("127.0.0.1", 0)) as bound:
         bound.setblocking(False)
-        taking = listener.MemberListener(machine_context(config), links.put_nowait, lambda _: None)
+        taking = tls_listener.MemberListener(machine_context(config), links.put_nowait, lambda _: None)
         task = asyncio.create_task(taking.run(bound))
         yield MachineAddress("localhost", bound.getsockname()[1]), fingerprint, links
         task.cancel()
-        await asyncio.sleep(2 * link_stream.LINGER_S)
+        await asyncio.sleep(2 * remote_node_stream.LINGER_S)
 
 
 def begun(stream):
@@ -51,20 +52,20 @@ def begun(stream):
     return heard
 
 
-def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, monkeypatch):
-    monkeypatch.setattr(listener, "HANDSHAKES_MAX", 4)
+def test_idle_connections_do_not_block_members_and_final_messages_arrive(tmp_path, monkeypatch):
+    monkeypatch.setattr(tls_listener, "HANDSHAKES_MAX", 4)
 
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
             strangers = [await asyncio.open_connection("127.0.0.1", address.port) for _ in range(10)]
-            here = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            here = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             here.send(Knock())
             there = await links.get()
             assert await begun(there).get() == Knock()
             there.send(Owned("no"))
             there.close()
             heard = begun(here)
-            assert [await heard.get(), await heard.get()] == [Owned("no"), "the other end has closed the link"]
+            assert [await heard.get(), await heard.get()] == [Owned("no"), "the peer closed the connection"]
             assert await strangers[0][0].read() == b""
             for _, writer in strangers:
                 writer.close()
@@ -72,34 +73,34 @@ def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, mon
     run(scene())
 
 
-def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(tmp_path, monkeypatch):
-    monkeypatch.setattr(link_stream, "BURST", 100)
+def test_flooding_node_is_throttled_and_invalid_data_closes_the_connection(tmp_path, monkeypatch):
+    monkeypatch.setattr(remote_node_stream, "BURST", 100)
 
     async def scene():
         async with machine(tmp_path) as (address, fingerprint, links):
-            here = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            here = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             with closing(await links.get()) as there:
                 heard, began = begun(here), asyncio.get_running_loop().time()
                 for message in (*[Here()] * 300, Knock(), Here()):
                     there.send(message)
                 assert [await heard.get() for _ in range(300)] == [Here()] * 300
-                assert asyncio.get_running_loop().time() - began > 190 / link_stream.EACH_SECOND
-                assert "not understood" in await heard.get()
+                assert asyncio.get_running_loop().time() - began > 190 / remote_node_stream.EACH_SECOND
+                assert "invalid message" in await heard.get()
 
     run(scene())
 
 
-def test_what_is_no_authority_leaves_a_machine_with_the_one_that_it_has(tmp_path):
+def test_invalid_ca_does_not_replace_the_current_ca(tmp_path):
     provide_authority(tmp_path)
     file = tmp_path / DIRECTORY / "ca.pem"
     before = file.read_bytes()
     for text in ("", "words", "ü", before.decode()[:-100], before.decode() * 1000):
-        with pytest.raises(ValueError, match=r"no certificate|more than"):
+        with pytest.raises(ValueError, match=r"not a certificate|more than"):
             change_trust(tmp_path, Trust(text, alone=True))
     assert file.read_bytes() == before
 
 
-def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
+def test_wrong_peer_is_reported_with_advice(tmp_path):
     async def goodbye(reader, writer):
         await reader.read(4096)
         writer.write(GOODBYE)
@@ -114,28 +115,28 @@ def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
         ):
             pacemaker = MachineAddress(*other.sockets[0].getsockname())
             for config, where, certificate, said in (
-                (tmp_path, address, "", "knows no certificate of db7"),
+                (tmp_path, address, "", "no certificate is registered for db7"),
                 (tmp_path / "none", address, fingerprint, "member.pem"),
-                (tmp_path, address, "00", "another certificate than that of db7"),
+                (tmp_path, address, "00", "a certificate that does not belong to db7"),
                 (tmp_path / "other", address, fingerprint, "not valid in this cluster"),
                 (tmp_path, pacemaker, fingerprint, "pacemaker_remoted"),
             ):
-                with pytest.raises(Stranger, match=f"{said}.*crm cluster add --remote"):
-                    await MachineDialing(config).dial("db7", where, certificate)
+                with pytest.raises(UntrustedRemoteNode, match=f"{said}.*crm cluster add --remote"):
+                    await RemoteNodeConnector(config).dial("db7", where, certificate)
             while not links.empty():
                 links.get_nowait().close()
 
     run(scene())
 
 
-def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkeypatch):
-    monkeypatch.setattr(tool_relay, "HOLD_S", 0.05)
+def test_requests_are_resent_to_the_next_owner_except_increments(tmp_path, monkeypatch):
+    monkeypatch.setattr(cli_request_relay, "HOLD_S", 0.05)
 
     async def scene():
-        relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
+        relay, first, second = cli_request_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         requests = [UpdateAttribute(n, "", "a", value, "reboot") for n, value in enumerate(("1", "value++", "3"), 1)]
-        async with await unix.serve(tmp_path / "crmd.socket", relay.serve):
-            with closing(await unix.connect(tmp_path / "crmd.socket")) as tool:
+        async with await unix_sockets.serve(tmp_path / "crmd.socket", relay.serve):
+            with closing(await unix_sockets.connect(tmp_path / "crmd.socket")) as tool:
                 relay.owner_changed(first.put_nowait)
                 for request in requests:
                     tool.send(encode(request))
@@ -153,12 +154,12 @@ def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkey
     run(scene())
 
 
-def test_each_owner_hears_first_that_a_tool_is_a_containers(tmp_path):
+def test_container_identity_is_sent_first_to_each_owner(tmp_path):
     async def scene():
-        relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
+        relay, first, second = cli_request_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
         said = [encode(FromBundle(0, "b-0")), encode(UpdateAttribute(1, "", "standby", "on", "reboot"))]
-        async with await unix.serve(tmp_path / "crmd.socket", relay.serve):
-            with closing(await unix.connect(tmp_path / "crmd.socket")) as tool:
+        async with await unix_sockets.serve(tmp_path / "crmd.socket", relay.serve):
+            with closing(await unix_sockets.connect(tmp_path / "crmd.socket")) as tool:
                 relay.owner_changed(first.put_nowait)
                 for payload in said:
                     tool.send(payload)

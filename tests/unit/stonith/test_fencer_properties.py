@@ -1,12 +1,12 @@
-"""Whatever happens in whatever order: one answer for each request, and no success without a reason to believe it."""
+"""For any order of events, each fencing request gets one reply, and every success is justified."""
 
 import random
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds, WallSeconds
 from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,

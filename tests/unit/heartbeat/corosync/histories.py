@@ -1,4 +1,4 @@
-"""Cores alone on the played Corosync: the machines and faults of a seed, and children that only talk."""
+"""Seeded fault schedules for cores on simulated Corosync, with fake child processes."""
 
 import random
 from dataclasses import replace
@@ -9,16 +9,16 @@ from heartbeat.supervision.events import ChildAttached, ExecutorReported, Proces
 from ipc.supervision import ExecutorState, StopEverything
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync.messaging import GroupProcess
-from lab.simulator.scenario import OF_COROSYNC, OF_MEMBERS, ON_COROSYNC, SHORT_MS, Fault, make
+from lab.simulator.scenario import COROSYNC_FAULTS, MEMBERSHIP_FAULTS, ON_COROSYNC, SHORT_MS, Fault, make
 from lab.simulator.world import World
 
 EMPTY = ExecutorReported(ExecutorState(empty=True, settled=True))
-KINDS = (*(kind for kind, _ in OF_COROSYNC), *OF_MEMBERS)
+KINDS = (*(kind for kind, _ in COROSYNC_FAULTS), *MEMBERSHIP_FAULTS)
 SETTLE_MS = 60_000
 
 
 class Bare(GroupProcess):
-    """The shell without executor and controller."""
+    """The simulated I/O shell without a real executor or controller."""
 
     def start_child(self, kind):
         pid = self.machine.next_pid()
@@ -50,7 +50,7 @@ class BareCluster(CorosyncCluster):
 
 
 def live_through(number):
-    """Raises InvariantBroken. There are more faults than in the seed of this number."""
+    """Run the simulator seed `number` with additional faults. Raises InvariantBroken on a violation."""
     seed, rng = ON_COROSYNC[number], random.Random(number)
     more = tuple(Fault(rng.randint(*SHORT_MS), rng.choice(KINDS), rng.getrandbits(32)) for _ in range(6))
     scenario = make(seed)

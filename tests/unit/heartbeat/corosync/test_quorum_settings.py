@@ -6,9 +6,9 @@ from heartbeat.config.corosync_conf import BadConf, parse, with_value
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import Timeouts, read_timeouts, with_token
 from host.corosync import node_list
-from lab.drill.messaging import scenario_of, unplayed_settings
+from lab.drill.stack_settings import ignored_settings, scenario_of
+from manage.drill.quorum import corosync_votes
 from manage.drill.random_messages import Request
-from manage.drill.votes import of_corosync
 
 DEVICE = "device.model=net"
 VOTES_NEEDED = [
@@ -66,13 +66,13 @@ def test_both_drills_agree_on_which_node_has_quorum_alone(size, options, winners
     text = conf(size, options)
     quorum = read_quorum(parse(text))
     names = [node.name for node in quorum.nodes]
-    votes = of_corosync(parse(text), [(node.name, node.id) for node in quorum.nodes])
+    votes = corosync_votes(parse(text), [(node.name, node.id) for node in quorum.nodes])
     assert [name for name in names if quorum.has_quorum([name], with_device=True)] == winners.split()
-    assert [name for name in names if votes.suffice([name], names, names)] == winners.split()
+    assert [name for name in names if votes.has_quorum([name], names, names)] == winners.split()
     request = Request(b"", 0, 0, 1, b"engine corosync\n", text)
     scenario, _ = scenario_of(request, names, counts_on_watchdogs=False)
     assert (scenario.corosync.two_node, scenario.corosync.tie_breaker, scenario.corosync.device_votes) == drawn
-    assert bool(unplayed_settings(request, scenario)) == (options == DEVICE)
+    assert bool(ignored_settings(request, scenario)) == (options == DEVICE)
 
 
 def test_two_node_implies_wait_for_all():

@@ -7,12 +7,12 @@ from types import SimpleNamespace
 import pytest
 
 from heartbeat.corosync.events import RingSettings
-from heartbeat.corosync.minority_lease import MinorityLease
 from heartbeat.corosync.timeouts import Timeouts
+from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.daemon import watchdog_feeder
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Quorum, SelfResets, StillHere
-from ipc.reboot import WATCHDOG_VARIABLE
+from ipc.system.reboot import WATCHDOG_VARIABLE
 from tests.unit.heartbeat.corosync.group import Group
 from tests.unit.heartbeat.test_watchdog import Driver
 
@@ -78,7 +78,7 @@ def test_the_timeout_follows_a_reload_in_both_directions(fed, tmp_path, token_ms
     view = group.core.view
     group.reload(token_ms, device_ms)
     group.feed(20)
-    assert (group.driver.timeout, *group.known, watchdog_feeder.kept(tmp_path) // 1000) == (seconds,) * 4
+    assert (group.driver.timeout, *group.known, watchdog_feeder.load_reset_promise(tmp_path) // 1000) == (seconds,) * 4
     group.reload(1000)
     group.feed(10)
     assert (group.driver.timeout, group.known, group.core.view) == (3, [3, 3], view)
@@ -104,7 +104,7 @@ def test_a_timeout_that_the_driver_rounds_up_is_announced_first(fed):
     assert (group.driver.timeout, group.known) == (20, [20, 20])
 
 
-def test_a_device_that_cannot_follow_ends_the_promise(fed):
+def test_device_that_rejects_the_timeout_ends_the_self_fencing_guarantee(fed):
     group = fed(longest=10)
     group.reload(1000, 30_000)
     group.feed(4)

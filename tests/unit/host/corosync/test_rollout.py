@@ -1,4 +1,4 @@
-"""What is ordered of the members for a change of corosync.conf, and when nothing is."""
+"""Distribution of corosync.conf changes to the members, and its preconditions."""
 
 from functools import reduce
 from types import SimpleNamespace
@@ -6,13 +6,13 @@ from types import SimpleNamespace
 import pytest
 
 from crmd.messages import FilesChanged, NodeFiles
-from heartbeat.config.corosync_conf import decoded, mark_of, parse
+from heartbeat.config.corosync_conf import config_digest, decoded, parse
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
-from host.corosync import here, node_list
-from host.corosync.rollout import Rollout
-from host.health.members_alike import compare
-from manage.ground.failure import Failure
+from host.corosync import local_corosync, node_list
+from host.corosync.config_rollout import Rollout
+from host.health.node_consistency import compare
+from manage.common.tool_error import Failure
 from tests.simulation.scripted_ring import cib
 
 
@@ -27,7 +27,9 @@ class Members:
         text = reduce(added, range(2, listed + 1), node_list.new_conf("shop", "n1", ["10.0.0.1"]))
         path.write_text(text)
         names = tuple(f"n{number}" for number in range(1, running + 1))
-        ring = RingNow(conf=mark_of(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text)))
+        ring = RingNow(
+            conf=config_digest(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text))
+        )
         self.rings = dict.fromkeys(names, ring)
         self.done, self.texts, self.problem = [], [], ""
         self.node_ids = tuple((node.name, node.id) for node in node_list.listed(parse(text)))
@@ -72,21 +74,21 @@ def members(tmp_path, monkeypatch):
     def make(listed, running):
         made = Members(tmp_path / "corosync.conf", listed, running)
         monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(tmp_path / "corosync.conf"))
-        monkeypatch.setattr(here, "reload", lambda: made.done.append("reload"))
+        monkeypatch.setattr(local_corosync, "reload", lambda: made.done.append("reload"))
         return made
 
     return make
 
 
 @pytest.mark.parametrize(("listed", "running"), [(2, 1), (3, 2)])
-def test_no_node_is_added_where_the_members_would_lose_quorum_by_it(members, listed, running):
+def test_adding_a_node_must_preserve_quorum(members, listed, running):
     cluster = members(listed, running)
     with pytest.raises(Failure, match=f"no quorum with the new list.*start n{listed} first"):
         Rollout(cluster).change(lambda text: added(text, 9))
     assert cluster.done == []
 
 
-def test_a_member_goes_only_where_the_others_keep_quorum(members):
+def test_removing_a_node_must_preserve_quorum(members):
     with pytest.raises(Failure, match="no quorum when n2 has stopped"):
         Rollout(members(3, 2)).remove("n2")
     for listed, running, name in ((3, 2, "n3"), (2, 2, "n2")):
@@ -95,22 +97,22 @@ def test_a_member_goes_only_where_the_others_keep_quorum(members):
         assert [len(step) for step in cluster.done] == [listed - 1], "the daemons order the reload"
 
 
-def test_corosync_is_not_told_unless_all_have_written(members):
+def test_corosync_reloads_only_after_all_nodes_have_written(members):
     cluster = members(2, 2)
     cluster.problem = "its disk is full"
-    with pytest.raises(Failure, match="not every member"):
+    with pytest.raises(Failure, match="some members rejected the change"):
         Rollout(cluster).change(lambda text: added(text, 3))
     assert "reload" not in cluster.done
 
 
-def test_a_corosync_that_would_keep_its_files_stops_a_change(members):
+def test_corosync_running_without_pacekeeper_blocks_a_change(members):
     cluster = members(3, 2)
     cluster.tell("n1", ring=("n1", "n2", "n3"))
-    with pytest.raises(Failure, match="on n3 Corosync runs without Pacekeeper"):
+    with pytest.raises(Failure, match="Corosync is running without Pacekeeper on n3"):
         Rollout(cluster).rotate_key()
 
 
-def test_while_the_key_changes_a_node_asks_at_once_for_what_it_has_missed(members):
+def test_key_rotation_temporarily_lowers_miss_count_const(members):
     cluster = members(2, 2)
     rollout = Rollout(cluster)
     before = rollout.text
@@ -119,14 +121,14 @@ def test_while_the_key_changes_a_node_asks_at_once_for_what_it_has_missed(member
     assert (cluster.done[1::2], cluster.texts[-1]) == (["reload"] * 2, before)
 
 
-def test_another_cipher_is_not_put_in_force_along_with_something_else(members):
+def test_cipher_change_is_not_applied_with_another_change(members):
     cluster = members(2, 2)
     cluster.tell("n1", not_in_force=("totem.crypto_cipher",))
-    with pytest.raises(Failure, match="may lose a node"):
+    with pytest.raises(Failure, match="may cause the loss of a node"):
         Rollout(cluster).change(lambda text: added(text, 3))
 
 
-def test_a_node_moves_by_being_unlisted_for_a_moment(members):
+def test_address_change_removes_and_readds_the_node(members):
     cluster = members(2, 1)
     Rollout(cluster).move("n2", {0: "10.0.0.7"})
     first = ("n1", "10.0.0.1")
@@ -141,11 +143,11 @@ def test_a_node_moves_by_being_unlisted_for_a_moment(members):
         ({}, ""),
         ({"conf": b"other"}, "corosync.conf differs between n1, n2 and n3"),
         ({"key": b"other"}, "key file differs between n1, n2 and n3"),
-        ({"not_in_force": ("totem.token",)}, "on n3 goes on without that: totem.token"),
-        ({"is_encrypted": False}, "does not encrypt"),
-        ({"ring": ("n4",)}, "on n4 Corosync runs without Pacekeeper"),
-        ({"device": "stopped"}, "does not run on n3"),
-        ({"device": "withholds"}, "is not reached from n3"),
+        ({"not_in_force": ("totem.token",)}, "not applied on n3: totem.token"),
+        ({"is_encrypted": False}, "is not encrypted"),
+        ({"ring": ("n4",)}, "Corosync is running without Pacekeeper on n4"),
+        ({"device": "stopped"}, "is not running on n3"),
+        ({"device": "withholds"}, "is unreachable from n3"),
         ({"trouble": "it stands still", "conf": b""}, "n3: it stands still"),
     ],
 )

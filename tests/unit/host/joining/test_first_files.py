@@ -1,4 +1,4 @@
-"""The files of a cluster that begins, and what becomes of them on other machines."""
+"""The initial configuration files of a cluster, and their adaptation for joining nodes."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ import msgspec
 
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
-from host.joining.links import offers, translated
+from host.joining.initial_config import authkeys, ha_cf
+from host.joining.interface_matching import offers, with_interface_names
 from host.joining.messages import Interface, LinkOffer
-from host.joining.new_cluster import authkeys, ha_cf
 
 HERE = [Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 9000)]
 
@@ -22,7 +22,7 @@ def read(text: str) -> HaConfig:
     return found.config
 
 
-def test_a_first_node_has_files_without_any_fault() -> None:
+def test_first_node_gets_valid_files() -> None:
     config = read(ha_cf("n1", HERE))
     assert config.nodes == ("n1",)
     assert len(config.links) == 2
@@ -41,12 +41,12 @@ def test_a_new_node_is_offered_each_link_once() -> None:
     assert offers(read(group), HERE) == [LinkOffer("mcast", "eth0", "10.0.0.1", 24, 1500, 695, 695, "225.0.100.1", 2)]
 
 
-def test_a_new_node_has_its_own_names_of_interfaces() -> None:
+def test_new_node_uses_its_own_interface_names() -> None:
     text = (
         "node eth0 n2  # eth0\nbcast eth0 eth1 # eth0\n UCAST eth0 10.0.0.2\nmcast eth1 225.0.0.1 694 1 0\n"
         "ucast eth0 eth1\nping eth0\n"
     )
-    assert translated(text, {"eth0": "ens3", "eth1": "eth0"}) == (
+    assert with_interface_names(text, {"eth0": "ens3", "eth1": "eth0"}) == (
         "node eth0 n2  # eth0\nbcast ens3 eth0 # eth0\n UCAST ens3 10.0.0.2\nmcast eth0 225.0.0.1 694 1 0\n"
         "ucast ens3 eth1\nping eth0\n"
     )

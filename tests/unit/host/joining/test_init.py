@@ -1,4 +1,4 @@
-"""What `crm cluster init` asks, what it takes from its options, and where it refuses."""
+"""Prompts, options and errors of `crm cluster init`."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels import cluster_init
+from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from host.joining.messages import Interface
-from manage.backend import FileBackend
+from manage.cib_backend import FileBackend
 
 ROOM, CABLE = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 1500)
 
@@ -34,13 +34,13 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
         monkeypatch.setenv(f"PACEKEEPER_{name}_DIR", str(tmp_path / name))
     begun: list[object] = []
 
-    def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str, _engine: str) -> None:
+    def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str, *_: object) -> None:
         begun.append((name, [link.device for link in links]))
 
-    monkeypatch.setattr(cluster_init, "begin", begin)
+    monkeypatch.setattr(cluster_init, "create_cluster", begin)
     monkeypatch.setattr(cluster_init, "interfaces", lambda: iter((ROOM, CABLE)))
     monkeypatch.setattr(cluster_init, "other_software", lambda **_: ())
-    monkeypatch.setattr(cluster_init, "about_corosync", lambda engine: ())
+    monkeypatch.setattr(cluster_init, "corosync_conflicts", lambda engine: ())
     monkeypatch.setattr(cluster_init, "about_name", lambda name: ())
     monkeypatch.setattr(cluster_init, "finish", lambda *_: None)
     monkeypatch.setattr(cluster_init, "print_invitation", lambda *_: None)
@@ -62,39 +62,39 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
     return entered
 
 
-def test_a_person_is_asked_for_what_the_machine_does_not_tell(init: Init) -> None:
+def test_undetectable_settings_are_prompted_for(init: Init) -> None:
     begun, said = init(answers=["10.1.0.0", "eth0", "shop"])
     assert begun == [("shop", ["eth1", "eth0"])]
     assert "eth0: 10.0.0.1, network 10.0.0.0/24" in said
     assert init(answers=["", "", ""])[0] == [("hacluster", ["eth0"])]
 
 
-def test_options_answer_everything(init: Init) -> None:
+def test_options_replace_all_prompts(init: Init) -> None:
     assert init("-y -n shop -i eth0 --interface=10.1.0.1")[0] == [("shop", ["eth0", "eth1"])]
 
 
 @pytest.mark.parametrize(
     ("options", "why"),
     [
-        ("-y", "say which one the nodes share"),
-        ("-y -i eth7", "there is no network 'eth7' here"),
-        ("-y -i eth0 -i 10.0.0.1", "named twice"),
-        ("-y -i eth0 -n a/b", "can't be the name of a cluster"),
+        ("-y", "use -i to select the one that the nodes share"),
+        ("-y -i eth7", "this machine has no network 'eth7'"),
+        ("-y -i eth0 -i 10.0.0.1", "given twice"),
+        ("-y -i eth0 -n a/b", "invalid cluster name"),
         ("-y -i", "-i needs a value"),
         ("-y --valid 0", "expected a whole number from 1 to 1440 minutes"),
         ("everything", "unknown option 'everything'"),
     ],
 )
-def test_what_can_not_be_meant_begins_nothing(init: Init, options: str, why: str) -> None:
+def test_invalid_input_creates_nothing(init: Init, options: str, why: str) -> None:
     begun, said = init(options)
     assert begun == []
     assert why in said
 
 
-def test_a_cluster_that_is_there_is_begun_anew_only_when_that_is_said(init: Init, tmp_path: Path) -> None:
+def test_existing_cluster_is_replaced_only_on_request(init: Init, tmp_path: Path) -> None:
     (tmp_path / "CONFIG").mkdir()
     (tmp_path / "CONFIG/ha.cf").touch()
     begun, said = init("-y -i eth0")
     assert begun == []
-    assert "-F puts its files away and begins anew" in said
+    assert "-F to move its files aside and create a new cluster" in said
     assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]

@@ -14,12 +14,12 @@ from tests.unit.crmsh.shell import run
 @pytest.mark.parametrize(
     ("line", "node", "why"),
     [
-        ("cluster leave beta", "alpha", "'beta' is not understood: expected -y or -F; it is about this node alone"),
-        ("cluster leave", "alpha", "nothing was done: say yes, or use -y"),
+        ("cluster leave beta", "alpha", "'beta': expected -y or -F; the command removes only the local node"),
+        ("cluster leave", "alpha", "nothing was done: confirm at the prompt, or use -y"),
         ("cluster address 10.0.0.1 everywhere/", "alpha", "expected an IPv4 address"),
     ],
 )
-def test_nothing_is_done_without_a_clear_word(
+def test_leave_requires_confirmation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, line: str, node: str, why: str
 ) -> None:
     monkeypatch.setattr(cluster_leave, "own_name", lambda backend: node)
@@ -31,8 +31,8 @@ def test_nothing_is_done_without_a_clear_word(
     assert ran.cib == TWO_NODES
 
 
-def test_the_only_node_does_not_leave(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_last_node_cannot_leave(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cluster_leave, "own_name", lambda backend: "alpha")
     cib = tmp_path / "cib.xml"
     cib.write_text(TWO_NODES.replace('<node id="beta" uname="beta"/>', ""))
-    assert "alpha is the only node: 'crm cluster stop' ends the cluster" in run(cib, "cluster leave -y").err
+    assert "alpha is the only node and cannot leave: run 'crm cluster stop'" in run(cib, "cluster leave -y").err

@@ -1,13 +1,13 @@
-"""What is on a machine that would be in a cluster's way."""
+"""Detection of conflicting cluster software."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from host.joining.machine import other_software
+from host.joining.host_facts import other_software
 
 
-def test_other_cluster_software_is_named_whether_it_runs_or_will(tmp_path: Path) -> None:
+def test_running_or_enabled_cluster_software_is_reported(tmp_path: Path) -> None:
     for number, name in enumerate(("corosync", "bash", "corosync", "pacemakerd"), 1):
         (tmp_path / f"proc/{number}").mkdir(parents=True)
         (tmp_path / f"proc/{number}/comm").write_text(f"{name}\n")
@@ -18,9 +18,9 @@ def test_other_cluster_software_is_named_whether_it_runs_or_will(tmp_path: Path)
     for name in ("corosync", "pacemaker", "ssh"):
         (wants / f"{name}.service").touch()
     (running,) = other_software(tmp_path)  # nothing is started by a systemd that does not run
-    assert running.text.startswith("corosync runs")
+    assert running.text.startswith("corosync is running")
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     assert [finding.remedy for finding in other_software(tmp_path)] == [
-        "systemctl disable --now corosync",
-        "systemctl disable --now pacemaker",
+        f"run 'systemctl disable --now {name}', which also stops any resources that it runs here"
+        for name in ("corosync", "pacemaker")
     ]

@@ -1,1 +1,0 @@
-"""Whether a document conforms to the grammar, and where and why it does not."""

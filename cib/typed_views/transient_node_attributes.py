@@ -1,0 +1,73 @@
+"""Reads transient node attributes, including those that other programs wrote with their own element ids."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cib.document import Document
+from cib.tree.xml import Element
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, SHUTDOWN, attribute_id
+
+PRIVATE = "private"
+"""Marks the nvpair of a private attribute. These are in the CIB only while some member cannot store them elsewhere."""
+
+_BUILT_IN = (SHUTDOWN, "standby", "maintenance", "terminate", "site-name", "resource-discovery-enabled")
+_BUILT_IN_PREFIXES = ("#", FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE)
+_NAMING = {
+    "expression": "attribute",
+    "rule": "score-attribute",
+    "rsc_colocation": "node-attribute",
+    "fencing-level": "target-attribute",
+}
+"""Maps each tag that can refer to a node attribute to the XML attribute that holds the name."""
+
+
+def transient_values(document: Document, node_id: str, *, only_private: bool = False) -> dict[str, str]:
+    """Return a node's transient attributes by name."""
+    return {
+        pair.get("name", ""): pair.get("value", "")
+        for _, _, pair in _pairs(document, node_id)
+        if not only_private or pair.get(PRIVATE)
+    }
+
+
+def foreign_names(document: Document, node_id: str) -> set[str]:
+    """Return the names of a node's transient attributes whose XML ids differ from those that Pacekeeper would
+    assign.
+    """
+    set_id = f"status-{node_id}"
+    return {
+        pair.get("name", "")
+        for block, content, pair in _pairs(document, node_id)
+        if (block.get("id"), content.get("id")) != (node_id, set_id) or not _has_our_id(pair, set_id)
+    }
+
+
+def _has_our_id(pair: Element, set_id: str) -> bool:
+    name = pair.get("name", "")
+    # The first comparison is cheaper and covers nearly all names.
+    return pair.get("id") == f"{set_id}-{name.replace('#', '.')}" or pair.get("id") == attribute_id(set_id, name)
+
+
+def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element, Element]]:
+    state = document.find(f"/cib/status/node_state[@id='{node_id}']")
+    for block in () if state is None else state.iterchildren("transient_attributes"):
+        for content in block.iterchildren("instance_attributes"):
+            for pair in content.iterchildren("nvpair"):
+                yield block, content, pair
+
+
+def may_affect_scheduling(document: Document, name: str) -> bool:
+    """Return whether a node attribute can affect scheduling, because it is built in or the configuration refers to it.
+
+    Names are converted to their XML id form before they are compared. This is needed for deleted attributes, which a
+    CIB patch identifies only by id.
+    """
+    configuration = document.section("configuration")
+    naming = () if configuration is None else configuration.iter(*_NAMING)
+    named = {element.get(_NAMING[str(element.tag)], "") for element in naming}
+    if any("%" in each for each in named):
+        return True  # The name depends on a pattern submatch, so it could be any attribute.
+    wanted = attribute_id("", name)
+    prefixes = tuple(attribute_id("", prefix) for prefix in _BUILT_IN_PREFIXES)
+    return wanted.startswith(prefixes) or any(attribute_id("", each) == wanted for each in (*_BUILT_IN, *named))

@@ -1,0 +1,1 @@
+"""Schema validation of CIB documents, with errors that give the location and the reason."""

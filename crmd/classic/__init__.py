@@ -1,1 +1,0 @@
-"""The classic files ha.cf and haresources as the first content of an empty CIB."""

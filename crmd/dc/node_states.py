@@ -1,0 +1,388 @@
+"""Maintains the node states in the CIB, including which members are held back from running resources.
+
+The states are written when all members have joined, and when the fencing of a member begins or ends.
+`crmd.dc.node_quarantine` decides which lost nodes need no fencing. `crmd.dc.node_admission` ensures that all members
+have the states before any action is requested.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from cib.requests import Request as CibRequest
+from cib.values.attribute_names import SHUTDOWN, promotion_score_name
+from crmd.dc.action_execution import Execution
+from crmd.dc.fencing_status import ClusterFencingStatus
+from crmd.dc.join import Join, JoinMember, JoinPhase
+from crmd.dc.node_admission import Admission
+from crmd.dc.node_quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
+from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
+from crmd.dc.remote import bundle_node_mapping
+from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
+from crmd.recorded import shutdown_locks
+from crmd.recorded.cib_view import CibView, NodeRow
+from crmd.recorded.operation_history import may_run
+from crmd.recorded.other_cluster_manager import saved_attributes
+from heartbeat.messages import Member, Quorum
+from ipc.status_notices import Notices, state_topic
+from ipc.time_units import Milliseconds
+from lrmd.messages import ResourceTable
+from pengine.graph import Busy
+
+
+class NodeRegister:
+    """The DC's component that writes each node's membership and resource state to the CIB.
+
+    Each newly elected DC creates a new instance.
+    """
+
+    def __init__(
+        self,
+        outbox: DcOutbox,
+        term: Term,
+        cib: CibView,
+        join: Join,
+        execution: Execution,
+        resets: ClusterFencingStatus,
+        answer_bound_ms: int,
+    ) -> None:
+        self._outbox = outbox
+        self._me = term.dc
+        self._cib = cib
+        self._join = join
+        self._execution = execution
+        self._resets = resets
+        self._gate = Admission(outbox, term, resets, answer_bound_ms)
+        self._first_record = True
+        self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
+        """Held members that have not been probed, each with the fencings that had succeeded before it was held."""
+        self._silent: set[str] = set()
+        """The unprobed members that were lost while their fencing is still in progress."""
+
+    # Confirmation by the members
+
+    @property
+    def all_confirmed(self) -> bool:
+        """Whether all members have confirmed that they received the latest node states, so that the DC may start
+        actions.
+        """
+        return self._gate.open
+
+    def written(self, members: dict[str, Member], now: Milliseconds) -> None:
+        """Ask the members to confirm that they have received the new node states.
+
+        Members that are leaving are not asked.
+        """
+        rows = self._cib.node_rows()
+        self._gate.await_confirmation((name for name in members if not self._leaves(rows.get(name))), now)
+
+    def unconfirmed(self) -> tuple[str, ...]:
+        """Return the members that have not confirmed the node states, ignoring those that were allowed to shut down."""
+        rows = self._cib.node_rows()
+        for name in [name for name in self._gate.unconfirmed if self._leaves(rows.get(name))]:
+            self._gate.remove_member(name)
+        return self._gate.unconfirmed
+
+    @staticmethod
+    def _leaves(row: NodeRow | None) -> bool:
+        return row is not None and not row.expected_member and not row.pending
+
+    def on_confirmation(self, sender: str, number: int, now: Milliseconds) -> None:
+        """Handle a member's confirmation that it has received the node states.
+
+        The confirmation also proves that the member is alive. If a fencing attempt against it has ended, the member is
+        now allowed to run resources again.
+        """
+        if name := self._gate.on_reply(sender, number):
+            self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
+            self._execution.abort(f"the fencing of {name} has ended and the node is responding", now)
+
+    def member_unavailable(self, name: str, now: Milliseconds) -> None:
+        """Drop the actions and fencing operations of a member whose controller has become unavailable."""
+        self._gate.remove_member(name)
+        self._resets.forget(name)
+        self._release_silent(now)
+        self._gate.resets_changed()
+        self._execution.node_unavailable(name, now)
+        self._execution.fencings.resets_changed(now)
+
+    # resets
+
+    def on_join_request(self, request: JoinRequest, sender: str) -> None:
+        """Store the fencer status from a member's join request."""
+        self._resets.update(sender, request.fencing)
+        self._gate.remove_member(sender)
+
+    def on_fencer_status(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
+        """Store a member's latest report of its fencing operations.
+
+        `recorded` says whether this DC has written the node states to the CIB yet. Until it has, the report is only
+        stored and triggers no action.
+        """
+        over = self._resets.update(sender, fencing)
+        if recorded:
+            self._resets_changed(over, now)
+
+    def _resets_changed(self, over: Iterable[str], now: Milliseconds) -> None:
+        """React when a fencing operation starts or ends on any member. `over` lists the nodes that are now fenced."""
+        for name in over:
+            if self._may_run_something(name):
+                self._learn_down(name, now)
+        for name in [name for name, before in self._unprobed.items() if self._resets.ended(name) - before]:
+            del self._unprobed[name]
+            self._execution.abort(f"{name} was fenced", now)
+        self._release_silent(now)
+        self._gate.resets_changed()
+        self._execution.fencings.resets_changed(now)
+
+    def _release_silent(self, now: Milliseconds) -> None:
+        """Run the scheduler again when the fencing of a lost node that was recorded as running no resources has ended.
+
+        Resource starts were blocked while that fencing was in progress.
+        """
+        for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
+            self._silent.remove(name)
+            self._execution.abort(f"the fencing of {name} has ended", now)
+
+    def _may_run_something(self, name: str) -> bool:
+        """Return whether the CIB indicates that a node may be running resources.
+
+        This is the case if the node is recorded as up, has an operation history, or left resources running when it
+        stopped. The history can be outdated even after a clean shutdown, because resources that are stopped while the
+        controller is down are not recorded as stopped.
+        """
+        row = self._cib.node_row(name)
+        is_up = row is None or row.in_ccm or row.online or row.expected_member
+        return bool(is_up or self._cib.history(name)) or any(mark.node == name for mark in self._cib.left_running())
+
+    def _learn_down(self, name: str, now: Milliseconds) -> None:
+        incarnation = self._resets.last_seen(name)
+        if self._execution.fencings.fenced.get(name) != incarnation:
+            self._execution.fencings.known_down(name, "off", incarnation, now)
+
+    def reset_by_tool(self, name: str, now: Milliseconds) -> None:
+        """Prevent the DC from starting resources on a healthy member, because an administrator has requested its
+        fencing.
+        """
+        if self._join.joined(name) and not self._gate.holds(name):
+            self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
+            self._execution.abort(f"fencing of {name} was requested", now)
+
+    def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
+        """Prevent the DC from starting resources on a member that is being fenced, and return the CIB updates that
+        record this.
+
+        Set `is_known` if the CIB already has the state of the member's resources. Otherwise the member is treated as
+        not yet probed.
+        """
+        text = f"no resources will be started on {name} until its pending fencing has finished"
+        self._outbox.note("notice", "join.held", text, node=name)
+        self._gate.hold(name)
+        if not is_known:
+            self._unprobed[name] = self._resets.ended(name)
+        return self._cib.member_held(name, idle=idle)
+
+    @property
+    def unprobed(self) -> list[str]:
+        """The members that are waiting to be fenced and whose resources have not been probed.
+
+        While this list is not empty, the DC must not start any resource, because it could already be active on one of
+        these members. The scheduler does not prevent this by itself. If such a member reported no active resources, the
+        scheduler treats it as down. Otherwise it still restarts resources on other nodes, without knowing whether they
+        also run on the member.
+        """
+        return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
+
+    def held_resources(self) -> set[Busy]:
+        """Return the resources that the scheduler must skip because their node is being fenced.
+
+        This includes the resources on remote nodes that are connected through such a node. All of them keep running,
+        but cannot be moved until the fencing ends. If they were not skipped, the scheduler would treat them as
+        unavailable and stop the resources that depend on them.
+        """
+        found: set[Busy] = set()
+        nodes = list(self._gate.held)
+        for node in nodes:
+            names = sorted({entry.resource for entry in self._cib.history(node)})
+            active = [name for name in names if may_run(self._cib.history(node, name))]
+            found.update(Busy(name, node) for name in active)
+            nodes += [name for name in active if self._cib.is_remote(name) and name not in nodes]
+        return found
+
+    @property
+    def advice(self) -> Notices:
+        """Cluster status messages about the members that may not run resources until their pending fencing
+        has ended.
+        """
+        return {
+            f"{name} cannot start resources until its pending fencing has finished.": state_topic(name)
+            for name in self._gate.held
+        }
+
+    def probed(self) -> tuple[str, ...]:
+        """Return the members on which all resources are probed.
+
+        Members that await fencing or are shutting down are excluded.
+        """
+        rows = self._cib.node_rows().items()
+        staying = [name for name, row in rows if self._join.joined(name) and row.expected_member and not row.pending]
+        return tuple(name for name in staying if SHUTDOWN not in self._cib.transient(name))
+
+    # writing
+
+    def keep_numbers(self) -> None:
+        """Restore the record of the highest assigned node ID if a configuration change removed or lowered it."""
+        if requests := self._cib.numbers.to_keep(self._cib.document):
+            self._outbox.write(Upkeep("record the highest node ID"), requests)
+
+    def quorum(self, quorum: Quorum) -> None:
+        """Record a change of quorum in the CIB.
+
+        When quorum is gained, allow resources on the members that were barred from running any until then.
+        """
+        requests = self._cib.dc(self._me, quorum.quorate)
+        for name, row in self._cib.node_rows().items():
+            if quorum.quorate and row.pending and self._join.joined(name) and not self._gate.holds(name):
+                requests += self._cib.member_joined(name)
+        self._outbox.write(JoinRecorded(()), requests)
+
+    def record(self, quorum: Quorum, left: dict[str, int], now: Milliseconds) -> None:
+        """Write the state of the joined members and of all absent nodes. `left` holds the nodes that left cleanly."""
+        if self._join.all_support(NODE_NUMBERS):
+            self._cib.assign_node_ids(entry.member.name for entry in self._join.members)
+        entered = [*self._cib.missing_nodes(), *self._cib.numbers.to_keep(self._cib.document)]
+        if quorum.config_writes:
+            entered += self._cib.missing_marks()
+        self._outbox.write(NodesEntered(), entered, force=True)
+        requests = self._cib.dc(self._me, quorum.quorate)
+        rows = self._cib.node_rows()
+        over = [name for name in self._resets.fenced_nodes() if not self._join.joined(name)]
+        idle = self._idle_and_gone(rows, left) if quorum.quorate else ()
+        names = []
+        told: dict[str, dict[str, bundle_node_mapping.NodeReport]] = {}
+        for entry in self._join.members:
+            name = entry.member.name
+            if entry.phase is JoinPhase.CONFIRMED and not entry.recorded and entry.request is not None:
+                request = entry.request
+                parts = told[name] = bundle_node_mapping.by_node(
+                    name, request.table, request.unrecorded, request.in_flight
+                )
+                own = replace(request, table=parts[name].table(request.table))
+                requests += self._member_requests(entry, own, rows.get(name), quorum)
+                requests += self._execution.bundle_node_updates(name, request.table, parts)
+                names.append(name)
+            elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
+                requests += self._without_controller(entry.member, rows.get(name))
+        self._first_record = False
+        present = {entry.member.name for entry in self._join.members}
+        for name, row in rows.items():
+            if name not in present:
+                requests += self._absent_requests(name, row, clean=name in left or name in idle)
+        for node in self._cib.node_names():
+            if node in left and node not in present and node not in rows:
+                # The CIB has no state for this node, for example after the view's only controller restarted.
+                requests += self._cib.member_gone(node, clean=True)
+        self._outbox.write(JoinRecorded(tuple(names)), requests)
+        for name in names:
+            member = self._join.find(name)
+            assert member is not None
+            assert member.request is not None
+            member.recorded = True
+            self._execution.take_over(told[name], member.request.table, now)
+        self._resets_changed(over, now)  # Includes fencer reports that arrived during the join.
+
+    def _without_controller(self, member: Member, row: NodeRow | None) -> list[CibRequest]:
+        name = member.name
+        if self._is_new_incarnation(member, row):
+            # Clear the old incarnation's attributes now. Once the node is recorded as a member, they would look
+            # current.
+            return [*self._cib.controller_gone(name, let_go=False), *self._reset_attributes(name, None)]
+        return self._cib.controller_gone(name, let_go=self._leaves(row) and SHUTDOWN in self._cib.transient(name))
+
+    def _was_fenced(self, member: Member) -> bool:
+        return self._execution.fencings.fenced.get(member.name) == member.generation
+
+    def _idle_and_gone(self, rows: dict[str, NodeRow], left: dict[str, int]) -> tuple[str, ...]:
+        """Return and log the lost nodes that need no fencing because they never ran a resource."""
+        names = lost_idle_nodes(self._join.members, rows, self._cib.node_names(), left)
+        for name in names:
+            text = f"{name} was lost before it ran any resources, so it does not need to be fenced"
+            self._outbox.note("notice", "join.spared", text, node=name)
+            if self._resets.under_way(name):
+                self._unprobed[name] = self._resets.ended(name)
+                self._silent.add(name)
+        return names
+
+    def _member_requests(
+        self, entry: JoinMember, request: JoinRequest, row: NodeRow | None, quorum: Quorum
+    ) -> list[CibRequest]:
+        name = entry.member.name
+        if self._resets.under_way(name):
+            requests = self._hold_back(name, idle=runs_nothing(request, row))
+        elif not quorum.quorate and waits_for_quorum(request, row, self._cib.options()):
+            requests = self._cib.member_waits(name)
+        else:
+            requests = self._cib.member_joined(name)
+        if request.table is not None:
+            requests += self._cib.replace_history(name, request.table)
+            requests += shutdown_locks.kept(self._cib, name)
+        if request.table is not None and request.attributes is not None:
+            requests += self._cib.replace_transient(name, _without_shutdown(request.attributes))
+        elif request.table is not None and self._is_new_incarnation(entry.member, row):
+            requests += self._reset_attributes(name, request.table)
+        elif SHUTDOWN in self._cib.transient(name):
+            requests += self._cib.delete_transient(name, (SHUTDOWN,))
+        if request.stopping:
+            requests += self._cib.request_shutdown(name)
+        return requests
+
+    def _reset_attributes(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
+        # Keep the attributes that were taken over from another cluster manager.
+        kept = saved_attributes(self._cib.under_other_manager().get(name, {})) or self._scores_kept(name, table)
+        return self._cib.replace_transient(name, kept)
+
+    def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:
+        """Return the promotion scores to preserve when a node rejoins after it left resources running.
+
+        A node normally loses all transient attributes when it leaves. The scores of the resources that its executor
+        still tracks are an exception. Without its score, a promoted instance would be demoted before its next monitor
+        could set the score again.
+        """
+        known = None if table is None else {state.resource for state in table.resources}
+        return {
+            promotion_score_name(left.id): left.score
+            for mark in self._cib.left_running()
+            for left in mark.resources
+            if mark.node == name and left.score and (known is None or left.id in known)
+        }
+
+    def _is_new_incarnation(self, member: Member, row: NodeRow | None) -> bool:
+        """Return whether a node has restarted since its transient attributes were written. If so, the attributes are
+        obsolete.
+
+        A restart can be so quick that the CIB never records the node as down. It is then detected by the node's
+        generation number, which changes on every start.
+        """
+        if row is None or not row.in_ccm:
+            return True
+        requests = (entry.request for entry in self._join.members if entry.request is not None)
+        incarnations = [
+            each.generation for request in requests for each in request.recorded if each.name == member.name
+        ]
+        return self._first_record and bool(incarnations) and member.generation not in incarnations
+
+    def _absent_requests(self, name: str, row: NodeRow, *, clean: bool) -> list[CibRequest]:
+        if row.in_ccm or row.online or (clean and row.expected_member):
+            return self._cib.member_gone(name, clean=clean)
+        return []
+
+
+def _without_shutdown(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
+    """Return the attributes that a joining member reported, without the `shutdown` attribute.
+
+    That attribute can be left over from before a restart, if the member's previous join was interrupted. It would shut
+    the member down again as soon as it joined. A real shutdown request has its own field in the join request.
+    """
+    return {name: value for name, value in attributes if name != SHUTDOWN}

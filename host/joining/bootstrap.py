@@ -1,0 +1,96 @@
+"""Creates and starts a new one-node cluster on this machine."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+
+from heartbeat.messages import Engine
+from host.corosync import service_control
+from host.joining import corosync_join, initial_config, node_service_control
+from host.joining.config_file_transfer import AUTHKEYS, HA_CF, JoinFiles
+from host.joining.messages import File, Interface
+from host.joining.new_node_client import roll_back_join
+from ipc import exit_codes
+from manage.actions.edit_configuration import edit
+from manage.cib_backend import Backend, BackendError
+from manage.common.tool_error import Failure
+from manage.configuration.load_objects import load_objects
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.parse import parse_line
+
+SECRET_BYTES = 32
+RUNS_S_MAX = 120.0
+_POLL_S = 0.1
+
+
+def create_cluster(
+    backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0
+) -> None:
+    """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
+    start_node(entrance, first_files(links, name, engine, deadtime_s), engine)
+    try:
+        _wait_until_it_runs(backend)
+        edit(backend, lambda copy: add_initial_settings(copy, name))
+    except BaseException:
+        roll_back_join(entrance)
+        raise
+
+
+def start_node(entrance: JoinFiles, files: Sequence[File], engine: Engine) -> None:
+    """Install a new cluster's files and start this node. On error, undo all changes and raise Failure."""
+    if engine == "corosync":
+        service_control.stop()
+    try:
+        entrance.put(files)
+        node_service_control.start()
+    except BaseException:
+        roll_back_join(entrance)
+        raise
+
+
+def first_files(links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0) -> list[File]:
+    """Return the configuration files of a new cluster, with new keys. A `deadtime_s` of 0 selects the default."""
+    key = os.urandom(SECRET_BYTES)
+    if engine == "corosync":
+        return node_files(initial_config.ha_cf_on_corosync(), key) + corosync_join.first_files(name, links, deadtime_s)
+    ha_cf = initial_config.ha_cf(os.uname().nodename, links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
+    return node_files(ha_cf, key)
+
+
+def node_files(ha_cf: str, key: bytes) -> list[File]:
+    """Return the files authkeys and ha.cf for a new node.
+
+    They are needed both with the native cluster stack and with Corosync.
+    """
+    return [
+        File("config", AUTHKEYS, initial_config.authkeys(key).encode(), 0o600),
+        File("config", HA_CF, ha_cf.encode(), 0o644),
+    ]
+
+
+def add_initial_settings(copy: WorkingCopy, name: str) -> None:
+    """Add the default settings of a new cluster to its configuration.
+
+    Like crmsh and pcs, set a default resource stickiness, so that resources are not moved merely to balance load.
+    """
+    lines = f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
+    load_objects(copy, [parse_line(line) for line in lines], "update")
+
+
+def _wait_until_it_runs(backend: Backend) -> None:
+    """Wait until there is a DC with quorum. Raises Failure on timeout."""
+    until = time.monotonic() + RUNS_S_MAX
+    while True:
+        why = "there is no DC with quorum"
+        try:
+            state = backend.client().state()
+            if state.dc and state.quorate:
+                return
+        except BackendError as error:
+            why = error.text  # the controller is starting
+        if time.monotonic() > until:
+            text = f"the cluster was started but is not ready after {RUNS_S_MAX:.0f} s: {why}"
+            raise Failure(exit_codes.TIMEOUT, text, ("See /var/log/pacekeeper/ha-log for details.",))
+        time.sleep(_POLL_S)

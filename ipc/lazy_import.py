@@ -1,0 +1,44 @@
+"""Import a module only when one of its functions is called. Imports dominate the run time of short commands.
+
+Put the real import under `if TYPE_CHECKING:` for type checkers and editors:
+
+    if TYPE_CHECKING:
+        from cib import operations
+    else:
+        operations = on_demand("cib.operations")
+
+Attributes of the proxy can only be called; constants are not accessible through it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from importlib import import_module
+
+_put_off: set[str] = set()
+
+
+class _Module:
+    def __init__(self, name: str) -> None:
+        self.__name = name
+
+    def __getattr__(self, function: str) -> Callable[..., object]:
+        if function.startswith("__"):
+            raise AttributeError(function)
+
+        def call(*arguments: object, **keywords: object) -> object:
+            return getattr(import_module(self.__name), function)(*arguments, **keywords)
+
+        return call
+
+
+def on_demand(module: str) -> _Module:
+    """Return a proxy that imports the module when one of its functions is first called."""
+    _put_off.add(module)
+    return _Module(module)
+
+
+def import_deferred_modules() -> None:
+    """Import all deferred modules now, so that a long-running server does not delay later requests."""
+    while _put_off:
+        import_module(_put_off.pop())

@@ -1,0 +1,55 @@
+"""Redirect the daemons' standard output and standard error to a log file, and reopen it after log rotation.
+
+On SIGHUP, `heartbeat` reopens the file and forwards the signal to its children, which do the same for their workers.
+Children start with SIGHUP blocked, so that an early signal is deferred instead of killing them.
+"""
+
+import contextlib
+import os
+import signal
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+OUTPUT_VARIABLE = "PACEKEEPER_OUTPUT"
+"""The environment variable that names a child's log file."""
+
+
+def open_output(path: Path) -> int:
+    """Open a log file for appending and return its descriptor. Raises OSError."""
+    return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC | os.O_NOCTTY, 0o640)
+
+
+def reopen_output(*, worker: bool = False) -> None:
+    """Reopen the log file after rotation, and redirect standard output and standard error to it.
+
+    Do nothing if no log file is configured or it cannot be opened. Set `worker` in a process whose standard output is a
+    pipe, to redirect only standard error.
+    """
+    path = os.environ.get(OUTPUT_VARIABLE)
+    if not path:
+        return
+    with contextlib.suppress(OSError):
+        descriptor = open_output(Path(path))
+        for target in (2,) if worker else (1, 2):
+            os.dup2(descriptor, target)
+        os.close(descriptor)
+
+
+def follow_rotation(reopen: Callable[[], None] = reopen_output) -> None:
+    """Call `reopen` on every SIGHUP, including a pending one. Call this at startup in the main thread."""
+    signal.signal(signal.SIGHUP, lambda _number, _frame: reopen())
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, (signal.SIGHUP,))
+
+
+@contextlib.contextmanager
+def sighup_blocked() -> Iterator[None]:
+    """Block SIGHUP for the duration of a `with` block.
+
+    A child started in the block inherits this, so log rotation cannot kill it before it has installed its handler with
+    `follow_rotation`.
+    """
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP,))
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)

@@ -1,0 +1,83 @@
+"""Fence a node on request and report the result, even if the target is the DC."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from crmd.client import Client, ClientError
+from crmd.messages import FenceRecord
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend
+from stonith.device import FenceAction
+
+_OUTCOME_S = 180
+"""How long to wait for the device to finish after the DC is lost."""
+_POLL_S = 0.5
+"""The polling interval."""
+_CLOCK_SKEW_S = 5
+"""The tolerance for another node's timestamps. Older records may arrive late, and confirm nothing."""
+_NOTICED_S = 300
+"""How long to wait for the other nodes to detect the loss. It exceeds any deadtime."""
+
+
+def request_fencing(client: Client, target: str, action: FenceAction = "reboot", timeout_ms: int = 60_000) -> str:
+    """Fence a node, and return a description of the confirmed result. Raises ClientError.
+
+    If the DC is lost during the request, usually because it is the target, the reply is lost too. The result is then
+    taken from the fencing history.
+    """
+    earlier = {record for record in client.fence_history(target) if record.state.is_over}
+    since = time.time() - _CLOCK_SKEW_S
+    try:
+        return client.fence(target, action, timeout_ms).text
+    except ClientError as error:
+        if error.rc != exit_codes.NO_SUCH:
+            raise
+    return _result_from_history(client, target, action, earlier, since)
+
+
+def _result_from_history(
+    client: Client, target: str, action: FenceAction, earlier: set[FenceRecord], since: float
+) -> str:
+    """Wait for the result of a fencing action to appear in the fencing history.
+
+    Only a new, successful entry confirms the fencing. Raises ClientError.
+    """
+    for _ in range(int(_OUTCOME_S / _POLL_S)):
+        records = [each for each in client.fence_history(target) if each.action == action and each not in earlier]
+        if done := next((each for each in records if each.state.succeeded and each.completed_at >= since), None):
+            return f"{target} was fenced ({action}) by {done.device}"
+        # The target's own request may be recorded as failed merely because the target is gone.
+        failed = next((each for each in records if each.state.failed and each.origin != target), None)
+        if failed is not None and all(each.state.is_over for each in records):
+            raise ClientError(exit_codes.ERROR, f"{target} could not be fenced: {failed.reason}")
+        time.sleep(_POLL_S)
+    text = f"The DC was lost before it replied, and it is unknown whether {target} was fenced"
+    raise ClientError(exit_codes.NO_SUCH, text, (f"Check the result with: stonith_admin --history {target}",))
+
+
+def fence_now(backend: Backend, target: str, wait_until_idle: Callable[[], None]) -> str:
+    """Reset a node, and return a description of the result once the other nodes have noticed. Raises ActionError."""
+    client = backend.client()
+    before = client.state()
+    try:
+        result = request_fencing(client, target)
+    except ClientError as error:
+        raise ActionError(error.rc, error.text, error.details) from error
+    if target in before.members:
+        _wait_for_another_view(client, before.view)
+    if target == before.dc:
+        wait_until_idle()  # The callers' next requests need the new DC.
+    return result
+
+
+def _wait_for_another_view(client: Client, view: int) -> None:
+    """After fencing a node, wait until the cluster membership changes.
+
+    Recovery begins only then, so a check for an idle cluster would otherwise succeed too early.
+    """
+    until = time.monotonic() + _NOTICED_S
+    while client.state().view == view and time.monotonic() < until:
+        time.sleep(_POLL_S)

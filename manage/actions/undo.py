@@ -1,0 +1,99 @@
+"""Undo one configuration change while preserving later changes."""
+
+from __future__ import annotations
+
+from cib.tree.xml import Element, descendants, parent_of, parse_xml, to_canonical, to_line
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError
+from manage.cib_backend import Backend
+from manage.configuration.commit import Conflict, commit
+from manage.configuration.merge_documents import MergeConflict, merged
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import MASK, is_masked
+
+
+def revert_change(backend: Backend, before: bytes, after: bytes) -> None:
+    """Revert the change that turned the CIB `before` into `after`.
+
+    Raises ActionError if a later change modified the same objects. Errors from `commit` are passed on to the caller.
+    """
+    try:
+        commit(_reverse(before, after), backend)
+    except Conflict as error:
+        text = f"cannot undo this change because a later change modified {', '.join(error.objects)}"
+        raise ActionError(exit_codes.TRY_AGAIN, text) from None
+
+
+def undo_conflicts(current: bytes, before: bytes, after: bytes) -> list[MergeConflict]:
+    """Return the merge conflicts that prevent undoing a change, because later changes modified the same objects."""
+    return merged(_reverse(before, after), parse_xml(current))[1]
+
+
+def conflicting_names(clash: MergeConflict) -> list[str]:
+    """Return the names of the group members or options that are involved in a merge conflict.
+
+    If none can be singled out, return the name of the whole object.
+    """
+    was, theirs, yours = (_parts(each) for each in (clash.was, clash.theirs, clash.yours))
+    found = [
+        name for name in {**theirs, **was, **yours}
+        if was.get(name) not in (theirs.get(name), yours.get(name))
+    ]  # fmt: skip
+    whole = next((each for each in (clash.theirs, clash.was, clash.yours) if each is not None), None)
+    return found or [clash.key[2] if whole is None else whole.get("uname") or clash.key[2] or clash.key[1]]
+
+
+def _parts(element: Element | None) -> dict[str, str]:
+    """Return the canonical XML of each option or primitive in an object, by name."""
+    if element is None:
+        return {}
+    is_set = element.tag == "cluster_property_set"
+    return {
+        part.get("name" if is_set else "id", ""): to_canonical(part)
+        for part in descendants(element) if part.tag == ("nvpair" if is_set else "primitive")
+    }  # fmt: skip
+
+
+def _reverse(before: bytes, after: bytes) -> WorkingCopy:
+    return WorkingCopy.between(parse_xml(after), parse_xml(before))
+
+
+def with_current_secrets(document: bytes, current: bytes) -> bytes:
+    """Return the document with its masked secrets replaced by the values in the current CIB."""
+    root, known = parse_xml(document), _secrets(parse_xml(current))
+    for pair in descendants(root):
+        if pair.tag == "nvpair" and pair.get("value") == MASK:
+            pair.set("value", known.get(pair.get("id", ""), MASK))
+    return to_line(root).encode()
+
+
+def changed_secrets(before: bytes, after: bytes) -> list[str]:
+    """Return the configuration objects whose secret values differ between two CIBs.
+
+    Such a change can be undone only from a CIB in which the secrets are not masked.
+    """
+    old, new = parse_xml(before), parse_xml(after)
+    ours, theirs = _secrets(old), _secrets(new)
+    changed = {key for key in {**ours, **theirs} if ours.get(key) != theirs.get(key)}
+    found = [
+        _owner_id(pair)
+        for root in (old, new)
+        for pair in descendants(root) if pair.tag == "nvpair" and pair.get("id") in changed
+    ]  # fmt: skip
+    return list(dict.fromkeys(found))
+
+
+def _secrets(root: Element) -> dict[str, str]:
+    """Return the secret values of a CIB, such as passwords, keyed by nvpair ID."""
+    return {
+        pair.get("id", ""): pair.get("value", "")
+        for pair in descendants(root) if pair.tag == "nvpair" and is_masked(pair.get("name", ""), pair.get("value", ""))
+    }  # fmt: skip
+
+
+def _owner_id(pair: Element) -> str:
+    """Return the ID of the object that contains an nvpair's attribute set."""
+    around = parent_of(pair)
+    holder = parent_of(around) if around is not None else None
+    found = holder if holder is not None and holder.get("id") else around
+    return found.get("id", "") if found is not None else ""

@@ -1,0 +1,250 @@
+"""Carry the values that a file does not control from the current configuration into a new one."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
+from cib.tree.xml import Element, clone, ids_in, tag_of
+from manage.actions.move_constraints import node_of
+from manage.configuration.attribute_precedence import has_rule
+from manage.configuration.object_comparison import significant_ids
+from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.sections import section_for
+from manage.configuration.value_owners import (
+    PROPERTIES,
+    Holder,
+    OwnedValue,
+    Owner,
+    holders_of,
+    owned_constraints,
+    owned_values,
+)
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import PATTERNS, shown
+from manage.language.xml_building import Context
+
+
+class OperatorState(Struct, frozen=True):
+    """A setting, such as standby, that was made in the running cluster rather than by `crm configure apply`."""
+
+    kind: Literal["setting", "secret", "move", "attribute"]
+    """`setting` is maintenance, standby or a target role. `attribute` is a node attribute or custom property."""
+    object: str
+    """The resource or node, or `crm_config` or `rsc_defaults`."""
+    name: str
+    """The name of the attribute or parameter, or the ID of the move or ban constraint."""
+    value: str
+    """The value, or the node of a move or ban."""
+
+    @property
+    def text(self) -> str:
+        """A description of the setting for use in messages, such as `standby=on of n1`."""
+        if self.kind == "secret":
+            return f"the secret {self.name} of {self.object}"
+        if self.kind == "move":
+            return f"the constraint {self.name} of {self.object}"
+        return f"{self.name}={self.value} of {'the cluster' if self.object == PROPERTIES[0] else self.object}"
+
+
+class UndeclaredValues:
+    """Preserves run-time values, such as standby or agent state, when a file replaces the configuration.
+
+    The values are copied from the current configuration, `old`, into the file's configuration, `new`.
+    """
+
+    def __init__(self, old: Element, new: WorkingCopy, obscure: tuple[str, ...] = PATTERNS) -> None:
+        self._obscure = obscure
+        self._old, self._new, self._document = old, new, new.document
+        self._values = list(owned_values(old))
+        self._holders = holders_of(new.root)
+        self.kept: list[OperatorState] = []
+        self.lost: list[OperatorState] = []
+        """The operator state that the new configuration removes or overrides."""
+        self.ignored: list[str] = []
+        """The file's values that were ignored because the cluster maintains them."""
+
+    def keep_for_load(self) -> None:
+        """Preserve the values that the cluster maintains itself when `crm configure load` replaces the configuration.
+
+        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`.
+        """
+        for each, declared in [(each, self._declared(each.holder, each)) for each in self._values]:
+            if each.owner in (Owner.CLUSTER, Owner.AUTOMATIC) and declared is None:
+                self._copy(each, each.holder)
+            elif each.owner in (Owner.OPERATOR, Owner.SECRET) and declared != each.value and not each.is_applied:
+                self._report(self.lost, each)
+        self._keep_constraints(keeps_moves=False)
+
+    def keep_for_apply(self, *, discard: bool) -> None:
+        """Copy the current run-time values into the configuration that `crm configure apply` will write.
+
+        Values that the cluster maintains itself are always kept. Other run-time values are kept unless the file sets
+        them. If `discard` is true, maintenance, standby, target roles and move constraints are dropped.
+        """
+        undeclared = [each for each in self._values if not each.is_applied or each.owner is Owner.CLUSTER]
+        self._prepare_declared({(each.key, each.value) for each in undeclared})
+        # Decide before copying, so that a copied value is not mistaken for a declared one.
+        for each, holders in [(each, self._destinations(each, discard=discard)) for each in undeclared]:
+            for holder in holders:
+                if holder == each.holder or self._declared(holder, each) != each.value:
+                    self._copy(each, holder)
+                    self._report(self.kept, each, holder)
+        self._keep_constraints(keeps_moves=not discard)
+
+    def _prepare_declared(self, undeclared: set[tuple[tuple[Holder, str, str], str]]) -> None:
+        """Prepare the file's configuration before the current run-time values are copied into it.
+
+        Values that the cluster maintains itself are removed from it. Values that the file introduces get an ID that
+        identifies them as written by `apply`.
+        """
+        of_cluster = {each.key for each in self._values if each.owner is Owner.CLUSTER}
+        for each in list(owned_values(self._new.root)):
+            is_new = (each.key, each.value) not in undeclared
+            # Other programs address the standard cluster options by their usual IDs.
+            is_option = each.holder == PROPERTIES and each.owner is not Owner.UNKNOWN
+            has_fixed_id = is_option or each.pair.get("id") in self._significant
+            if each.owner is Owner.CLUSTER or each.key in of_cluster:
+                self._document.remove(each.pair)
+                self.ignored += [_state_of(each, each.holder, self._obscure).text] if is_new else []
+            elif not has_fixed_id and each.plain_id:
+                self._document.set_attribute(each.pair, "id", each.applied_id if is_new else each.plain_id)
+        for constraint, owner in owned_constraints(self._new.root).items():
+            if owner is Owner.CLUSTER:
+                self._document.remove(constraint)
+
+    def _destinations(self, value: OwnedValue, *, discard: bool) -> list[Holder]:
+        """Return the resources, nodes or option sections of the new configuration to which a current value must be
+        copied.
+
+        If the new configuration drops or overrides the value, add it to `lost`.
+        """
+        declared = self._declared(value.holder, value)
+        if declared == value.value:
+            return []
+        if declared is not None or (discard and value.owner is Owner.OPERATOR):
+            self._report(self.lost, value)
+            return []
+        kind, name = value.holder
+        found = [value.holder] if value.holder in self._holders or not name else []
+        if value.owner is Owner.SECRET and self._nesting.members(name) and not self._old_nesting.members(name):
+            found = []  # The name now belongs to a group or clone, whose members have no such secret file.
+        if kind == "resource" and value.is_neutral:
+            # An earlier `resource start` of a member must not defeat the file's value for its group.
+            if self._is_contradicted(self._nesting.containers(name), value):
+                return []
+            if self._declared(("rsc_defaults", ""), value) not in (None, value.value):
+                self.kept += [_state_of(value, each, self._obscure) for each in found]
+            return found
+        if kind == "resource" and value.owner is Owner.OPERATOR:
+            found += [("resource", each) for each in self._departed_members(value)]
+            if self._is_contradicted((*self._nesting.members(name), *self._nesting.primitives(name)), value):
+                self._report(self.lost, value)
+        if not found:
+            self._report(self.lost, value)
+        return found
+
+    def _departed_members(self, value: OwnedValue) -> list[str]:
+        """Return the primitives that would lose an inherited value because they leave the group or clone that sets it.
+
+        This also happens when the group or clone is renamed. Values that the file overrides are added to `lost`.
+        """
+        found = []
+        for name in self._departed(value.holder[1]):
+            if value.name in values_of([self._old_nesting[name]], "meta_attributes"):
+                continue
+            if self._is_contradicted((*self._nesting.containers(name), name), value):
+                self._report(self.lost, value, ("resource", name))
+            else:
+                found.append(name)
+        return found
+
+    def _departed(self, parent: str) -> list[str]:
+        """Return the primitives that leave a group, clone or bundle but remain in the configuration."""
+        return [
+            name
+            for name in self._old_nesting.primitives(parent)
+            if name in self._nesting and parent not in (*self._nesting.containers(name), name)
+        ]
+
+    def _is_contradicted(self, resources: tuple[str, ...], value: OwnedValue) -> bool:
+        return any(self._declared(("resource", name), value) not in (None, value.value) for name in resources)
+
+    def _declared(self, holder: Holder, value: OwnedValue) -> str | None:
+        """Return the value that the new configuration gives to a setting, ignoring values that depend on a rule.
+
+        `value` identifies the setting. `holder` is the resource, node or option section to look in.
+        """
+        if holder not in self._holders:
+            return None
+        return values_of([self._holders[holder]], tag_of(value.attribute_set), BOOTSTRAP_OPTIONS).get(value.name)
+
+    def _copy(self, value: OwnedValue, holder: Holder) -> None:
+        """Copy a current value to a resource, node or option section (`holder`) of the new configuration.
+
+        IDs are preserved, because drills and agents find their values by ID.
+        """
+        if not holder[1]:
+            self._holders[holder] = section_for(self._document, "", holder[0])
+        if (element := self._holders.get(holder)) is None:
+            return
+        tag, source, is_own = tag_of(value.attribute_set), value.attribute_set, holder == value.holder
+        set_id = source.get("id", "") if is_own else f"{holder[1]}-{tag}"
+        target = next((each for each in element.iterchildren(tag) if each.get("id") == set_id), None)
+        if target is None or has_rule(target):
+            target = self._document.add(element, tag, {**dict(source.items()), "id": self._free_id(set_id)})
+        pair_id = value.pair.get("id", "") if is_own else f"{set_id}-{value.name}"
+        self._document.add(target, "nvpair", {**dict(value.pair.items()), "id": self._free_id(pair_id)})
+
+    def _keep_constraints(self, *, keeps_moves: bool) -> None:
+        declared = {each.get("id"): each for each in owned_constraints(self._new.root)}
+        for constraint, owner in owned_constraints(self._old).items():
+            name, resource = constraint.get("id", ""), constraint.get("rsc", "")
+            state = [OperatorState("move", resource, name, node_of(constraint))] if owner is Owner.OPERATOR else []
+            if name in declared:
+                self.lost += state if node_of(declared[name]) != node_of(constraint) else []
+            elif resource in self._nesting and (keeps_moves or owner is Owner.CLUSTER):
+                kept = clone(constraint)
+                kept.set("rsc", self._nesting.constraint_target(resource))
+                self._document.insert(section_for(self._document, "rsc_location"), kept)
+                self.kept += state
+                self.lost += [replace(each, object=member) for each in state for member in self._departed(resource)]
+            else:
+                self.lost += state
+
+    def _report(self, states: list[OperatorState], value: OwnedValue, holder: Holder | None = None) -> None:
+        if value.owner not in (Owner.CLUSTER, Owner.AUTOMATIC) and not value.is_neutral:
+            states.append(_state_of(value, holder or value.holder, self._obscure))
+
+    def _free_id(self, wanted: str) -> str:
+        self._ids.given.add(found := self._ids.free_id(wanted))
+        return found
+
+    @cached_property
+    def _ids(self) -> Context:
+        return Context(self._new.root, ids_in(self._new.root).__contains__)
+
+    @cached_property
+    def _significant(self) -> frozenset[str]:
+        return significant_ids(self._new.root)
+
+    @cached_property
+    def _nesting(self) -> Nesting:
+        return Nesting.of(self._new.root)
+
+    @cached_property
+    def _old_nesting(self) -> Nesting:
+        return Nesting.of(self._old)
+
+
+def _state_of(value: OwnedValue, holder: Holder, obscure: tuple[str, ...]) -> OperatorState:
+    return OperatorState(
+        "secret" if value.owner is Owner.SECRET else "setting" if value.owner is Owner.OPERATOR else "attribute",
+        holder[1] or holder[0],
+        value.name,
+        shown(value.name, value.value, obscure),
+    )

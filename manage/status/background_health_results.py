@@ -1,0 +1,64 @@
+"""Reads the results of the health checks that the DC runs in the background."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+import msgspec
+
+from crmd.client import Client, ClientError
+from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
+from ipc import exit_codes
+from ipc.transport.safe_decoding import from_json
+from manage.status.health_finding import UNSEEN, Finding
+
+NO_DC = "there is no DC"
+RESTRICTED = "the check results are available only on a cluster member, to users who may read the whole configuration"
+_WAIT_S, _POLL_S = 20.0, 0.5
+
+
+def decode_report(answer: bytes) -> HealthReport:
+    """Decode the results of the background health check, which the DC returns for a READ_HEALTH request."""
+    try:
+        return from_json(answer, HealthReport)
+    except msgspec.MsgspecError:
+        return HealthReport(b"", "the DC runs a version without the background health check")
+
+
+def findings_in(report: HealthReport) -> list[Finding]:
+    """Return the findings of the DC's background health check, or one finding that explains why they are
+    unavailable.
+    """
+    try:
+        return from_json(report.findings, list[Finding])
+    except msgspec.MsgspecError:
+        return [not_run(report.reason or "the DC's report cannot be read")]
+
+
+def not_run(reason: str) -> Finding:
+    """Return a finding that says that the health checks on the nodes were not run, and why."""
+    return Finding.of(UNSEEN, "live.not-run", "the checks on the nodes were not run", reason)
+
+
+def read_report(client: Client) -> list[Finding]:
+    """Fetch the results of the background health check from the DC. Wait briefly if the DC has none yet."""
+    deadline = time.monotonic() + _WAIT_S
+    try:
+        while dc := client.state().dc:
+            report = decode_report(client.incidents(dc, READ_HEALTH))
+            if not report.is_pending or time.monotonic() > deadline:
+                return findings_in(report)
+            time.sleep(_POLL_S)
+    except ClientError as error:
+        return [not_run(RESTRICTED if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text)]
+    return [not_run(NO_DC)]
+
+
+def expire_report(client: Client) -> None:
+    """Ask the DC to repeat its background health check ahead of schedule.
+
+    If the request fails, the next regular run updates the results.
+    """
+    with suppress(ClientError):
+        client.incidents(client.state().dc, EXPIRE_HEALTH)

@@ -1,0 +1,116 @@
+"""Summarises the configuration changes in a CIB patch as short labels, such as `standby of n1`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from cib.document import Document
+from cib.patches.patch import Change, Create, Delete, Modify, Patch, read_fragment, touches_configuration
+from cib.tree.elements import split_path
+from cib.tree.xml import name_of
+from cib.values.scalars import is_true
+
+_SWITCHES = {
+    "standby": ("standby of {}", "end of standby of {}"),
+    "maintenance": ("maintenance of {}", "end of maintenance of {}"),
+    "maintenance-mode": ("maintenance of the cluster", "end of maintenance of the cluster"),
+    "is-managed": ("management of {} resumed", "management of {} suspended"),
+}
+"""For each boolean attribute, the labels for enabling and disabling it.
+
+The console compares these labels with those from other nodes, which may run an older version, so they must not change.
+"""
+_UNNAMED_OPTION = "an option"
+_ROLES = {"stopped": "stop of {}", "started": "start of {}", "promoted": "promotion of {}"}
+_NAMED = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "node"})
+"""The object types that labels name. A change inside such an object is reported as a change of the object."""
+_MOVE_CONSTRAINT = re.compile(r"cli-(?:ban|prefer)-(?P<resource>.+?)(?:-on-.+)?$")
+_ID_OF_SWITCH = re.compile(rf".*-(?P<name>{'|'.join([*_SWITCHES, 'target-role'])})$")
+
+Steps = list[tuple[str, str | None]]
+
+
+def change_labels(patch: Patch, nodes: Document) -> list[str]:
+    """Return a short description, such as `standby of n1`, of each configuration change in a CIB patch.
+
+    `nodes` is used only to look up node names.
+    """
+    told = (_label(change, nodes) for change in patch.changes if touches_configuration(change))
+    return list(dict.fromkeys(words for words in told if words))
+
+
+def label_for_enabling(attribute: str, about: str = "") -> str:
+    """Return the label for a change that enables standby or maintenance on an object, such as `standby of n1`.
+
+    The label is the same as the one that `change_labels` produces.
+    """
+    return _SWITCHES[attribute][0].format(about)
+
+
+def labels_that_may_undo(deed: str) -> set[str]:
+    """Return the labels of the configuration changes that may undo the change labelled `deed`.
+
+    For example, `standby of n1` is undone by ending the standby. It may also be undone by an unspecified change to the
+    node, labelled just `n1`, so both labels are returned.
+    """
+    for begins, ends in _SWITCHES.values():
+        prefix, _, suffix = begins.partition("{}")
+        if deed == begins:
+            return {ends, _UNNAMED_OPTION}
+        about = deed.removeprefix(prefix).removesuffix(suffix)
+        if " " not in about and begins.format(about) == deed:
+            return {ends.format(about), about}
+    return set()
+
+
+def _label(change: Change, nodes: Document) -> str:
+    steps, name, value = _attribute_of(change)
+    if len(steps) < 4:
+        return ""  # Only a section was created, to hold a later change.
+    about = _object_of(steps, nodes)
+    is_whole = steps[-1][1] == about
+    if moved := _MOVE_CONSTRAINT.match(about):
+        return f"{'end of a ' if isinstance(change, Delete) else ''}move of {moved['resource']}"
+    if name == "target-role":
+        return _ROLES.get(value.lower() or "started", "role change of {}").format(about)
+    if name in _SWITCHES:
+        # A deleted attribute takes its default, which is false except for is-managed.
+        is_on = is_true(value) if value else name == "is-managed"
+        return _SWITCHES[name][0 if is_on else 1].format(about)
+    if steps[2][0] == "crm_config":
+        return f"option {name}" if name else _UNNAMED_OPTION
+    kind = "new: " if isinstance(change, Create) else "removed: " if isinstance(change, Delete) else ""
+    return f"{kind if is_whole else ''}{about}"
+
+
+def _attribute_of(change: Change) -> tuple[Steps, str, str]:
+    """Return (XML path, attribute name, value) for one change in a CIB patch.
+
+    The name and value are empty unless the change affects a single nvpair.
+    """
+    steps: Steps = list(split_path(change.path))
+    if isinstance(change, Create):
+        if change.xml.startswith(b"<!--"):
+            return [], "", ""
+        element = read_fragment(change.xml)
+        steps.append((name_of(element), element.get("id")))
+        pairs = [*element.iter("nvpair")]
+        is_attribute = len(pairs) == 1 and name_of(element) not in _NAMED
+        return steps, *((pairs[0].get("name", ""), pairs[0].get("value", "")) if is_attribute else ("", ""))
+    if isinstance(change, Modify):
+        values = dict(change.result) if steps[-1:] and steps[-1][0] == "nvpair" else {}
+        return steps, values.get("name", ""), values.get("value", "")
+    # A deletion includes only the ID, which by convention ends with the attribute name.
+    found = _ID_OF_SWITCH.match(steps[-1][1] or "") if steps else None
+    return steps, found["name"] if found is not None else "", ""
+
+
+def _object_of(steps: Steps, nodes: Document) -> str:
+    """Return the name of the innermost resource, node or other configuration object on the XML path `steps`."""
+    named: Iterator[str] = (identity for tag, identity in reversed(steps) if tag in _NAMED and identity)
+    found = next(named, steps[3][1] or steps[2][0])
+    if steps[2][0] == "nodes":
+        element = nodes.find(f"/cib/configuration/nodes/node[@id='{found}']")
+        return element.get("uname", found) if element is not None else found
+    return found

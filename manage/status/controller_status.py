@@ -1,0 +1,71 @@
+"""Fetches the status information that is not in the CIB: the controller's notices and the fencing history."""
+
+from __future__ import annotations
+
+import time
+
+from crmd.client_errors import ClientError
+from crmd.messages import FenceRecord
+from ipc.status_notices import Topic
+from ipc.version import NAME, VERSION
+from manage.cib_backend import Backend, BackendError
+from manage.status.model import UNKNOWN, ClusterStatus, FencingView
+from manage.status.pending_actions import describe_pending
+
+
+class ControllerStatus:
+    """Status information that comes from the controller rather than the CIB.
+
+    It includes notices for the administrator, and the fencing history with the newest entry first.
+    """
+
+    __slots__ = ("advice", "fencing", "stack", "topics")
+
+    def __init__(
+        self, advice: list[str], fencing: list[FencingView], stack: str = NAME, topics: tuple[Topic, ...] = ()
+    ) -> None:
+        self.advice, self.fencing, self.stack = advice, fencing, stack
+        self.topics = dict(zip(advice, topics, strict=False))
+
+    def merge_into(self, status: ClusterStatus) -> None:
+        """Add the controller's notices and fencing history to a cluster status that was read from the CIB.
+
+        Also fill in the name and version of the cluster stack if they are missing. A node that is running alone may not
+        have written them to the CIB yet.
+        """
+        status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
+        status.topics = status.topics | self.topics
+        status.fencing = self.fencing
+        status.is_known = bool(status.summary.coordinator.name)
+        status.activity = describe_pending(status, int(time.time()))
+        if status.summary.stack == UNKNOWN:
+            status.summary.stack = self.stack
+        if status.summary.coordinator.version == UNKNOWN:
+            status.summary.coordinator.version = VERSION
+
+
+def query_controller_status(backend: Backend) -> ControllerStatus | None:
+    """Return the controller's notices and fencing history, or None if the backend is a CIB file.
+
+    Raises BackendError.
+    """
+    if not backend.live:
+        return None
+    client = backend.client()
+    try:
+        state = client.state()
+        stack = "corosync" if state.node_ids else NAME
+        return ControllerStatus(list(state.advice), fencing_views(client.fence_history()), stack, state.topics)
+    except ClientError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
+
+
+def fencing_views(records: tuple[FenceRecord, ...]) -> list[FencingView]:
+    """Convert fencing records to the status model."""
+    return [
+        FencingView(
+            r.target, r.action, r.state, r.origin, r.executed_by, r.client, r.device, r.reason, r.completed_at,
+            r.asked_at, r.why,
+        )
+        for r in records
+    ]  # fmt: skip

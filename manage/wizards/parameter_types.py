@@ -1,0 +1,82 @@
+"""The types of wizard parameters and their validation."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from ipaddress import IPv4Address, ip_address
+from typing import NamedTuple
+
+from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
+
+_ID = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
+_MAPPED = re.compile(r"[\w.-]+", re.ASCII)
+
+
+class ValueKind(NamedTuple):
+    """A parameter type: a description of the valid values, and a function that validates one."""
+
+    expected: str
+    accepts: Callable[[str], bool]
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ip_address(text)
+    except ValueError:
+        return False
+    return True
+
+
+def _is_ipv4_address(text: str) -> bool:
+    return _is_address(text) and isinstance(ip_address(text), IPv4Address)
+
+
+def pairs(text: str) -> list[tuple[str, str]]:
+    """Parse a map such as `n1:a;n2:b` (the pcmk_host_map format) into (node, value) pairs."""
+    return [(node, value) for node, _, value in (item.partition(":") for item in text.replace(";", " ").split())]
+
+
+def _is_node_map(text: str) -> bool:
+    found = pairs(text)
+    return 0 < len(found) == len(dict(found)) and all(node and _MAPPED.fullmatch(value) for node, value in found)
+
+
+def _is_service(text: str) -> bool:
+    return bool(_ID.fullmatch(text.removesuffix(":Promoted")))
+
+
+def _is_time(text: str) -> bool:
+    try:
+        parse_interval_ms(text)
+    except ValueFormatError:
+        return False
+    return True
+
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and text.isdigit()
+
+
+KINDS = {
+    "string": ValueKind("a string", lambda text: True),
+    "resource": ValueKind(
+        "an ID that starts with a letter and contains only letters, digits, '_', '-' and '.'",
+        lambda text: bool(_ID.fullmatch(text)),
+    ),
+    "node": ValueKind("the name of a node", lambda text: not any(char.isspace() for char in text)),
+    "ip_address": ValueKind("an IPv4 or IPv6 address", _is_address),
+    "ipv4_address": ValueKind("an IPv4 address", _is_ipv4_address),
+    "node_map": ValueKind("one NODE:VALUE pair per node, separated by ';'", _is_node_map),
+    "service": ValueKind("a resource ID, or the ID of a promotable clone followed by ':Promoted'", _is_service),
+    "integer": ValueKind("a whole number", _is_number),
+    "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
+    "path": ValueKind("an absolute path", lambda text: text.startswith("/")),
+    "time": ValueKind("a duration such as 30s or 5min", _is_time),
+    "boolean": ValueKind("yes or no", lambda text: is_true(text) or is_false(text)),
+}
+
+
+def is_valid(kind: str, text: str) -> bool:
+    """Return whether `text` is a valid value of this type. Unprintable characters are never valid."""
+    return text.isprintable() and KINDS[kind].accepts(text)

@@ -1,0 +1,37 @@
+"""Run the cluster's command-line tools from a resource agent."""
+
+import os
+import subprocess
+from pathlib import Path
+
+LIMIT_S = 10.0
+"""The timeout for one tool invocation, so that a hung tool cannot block the agent's action."""
+
+
+def call_tool(name: str, *arguments: str) -> str:
+    """Run a cluster command-line tool and return an error message, or "" on success.
+
+    The tool inherits the agent's environment, including OCF_RESOURCE_INSTANCE.
+    """
+    return _run(name, arguments)[1]
+
+
+def tool_output(name: str, *arguments: str) -> str:
+    """Run a tool and return its output, or "" on failure."""
+    return _run(name, arguments)[0]
+
+
+def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
+    directory = os.environ.get("HA_SBIN_DIR")
+    tool = str(Path(directory) / name) if directory else name
+    try:
+        done = subprocess.run(
+            [tool, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=LIMIT_S
+        )
+    except OSError as error:
+        return "", f"{tool}: {error.strerror}"
+    except subprocess.TimeoutExpired:
+        return "", f"{tool} timed out after {LIMIT_S:g} s"
+    if done.returncode:
+        return "", f"{tool} failed ({done.returncode}): {done.stderr.strip()}"
+    return done.stdout.strip(), ""

@@ -1,0 +1,65 @@
+"""Collect a program's output until the program exits, as the executor does for agents.
+
+Waiting for end of file would not work, because a daemon that the program started may keep the pipes open.
+"""
+
+import os
+import select
+import subprocess
+import time
+from contextlib import suppress
+
+_READ_BYTES = 64 * 1024
+_LAST_READS = 16
+"""The number of reads after the program exits: enough to drain a pipe, but bounded in case a daemon keeps writing."""
+
+
+def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: float, most: int = 0) -> list[bytes]:
+    """Send input to a process, wait for it to exit, and return the data from its stdout and stderr pipes.
+
+    If `most` is not 0, only the last `most` bytes of each pipe are kept. Raise subprocess.TimeoutExpired on timeout.
+    """
+    if process.stdin is not None:
+        with suppress(BrokenPipeError):
+            process.stdin.write(given)
+            process.stdin.flush()
+        with suppress(BrokenPipeError):
+            process.stdin.close()
+    outputs = {each.fileno(): bytearray() for each in (process.stdout, process.stderr) if each is not None}
+    deadline = time.monotonic() + limit_s
+    end = os.pidfd_open(process.pid)
+    try:
+        poller = select.poll()
+        for number in (end, *outputs):
+            poller.register(number, select.POLLIN)
+        for number in outputs:
+            os.set_blocking(number, False)
+        ready: list[int] = []
+        while end not in ready:
+            left = deadline - time.monotonic()
+            ready = [number for number, _ in poller.poll(left * 1000)] if left > 0 else []
+            if not ready:
+                raise subprocess.TimeoutExpired(process.args, limit_s)
+            for number in ready:
+                if number != end and not _read_available(number, outputs[number], most):
+                    poller.unregister(number)
+    finally:
+        os.close(end)
+    process.wait()
+    for number, kept in outputs.items():
+        for _ in range(_LAST_READS):
+            if not _read_available(number, kept, most):
+                break
+    return [bytes(kept) for kept in outputs.values()]
+
+
+def _read_available(number: int, kept: bytearray, most: int) -> bool:
+    """Append available data from a pipe to `kept`. Return False if the pipe is empty or closed."""
+    try:
+        data = os.read(number, _READ_BYTES)
+    except BlockingIOError:
+        return False
+    kept += data
+    if most:
+        del kept[:-most]
+    return bool(data)

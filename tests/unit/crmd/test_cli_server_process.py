@@ -1,0 +1,38 @@
+"""The controller supervises the server process for the command-line tools."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from crmd.daemon import cli_server_process
+from ipc.log.record import Note
+
+
+def test_server_is_restarted_and_exits_with_the_controller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(cli_server_process, "BEGIN_S", 0.0)
+    monkeypatch.setattr(cli_server_process, "PAUSE_S", 0.01)
+    notes: list[Note] = []
+    mark = tmp_path / "pid"
+    # The first one ends at once; the second one stays as long as its standard input.
+    program = f"test -e {tmp_path}/first && {{ echo $$ >{mark}; exec cat; }}; touch {tmp_path}/first"
+
+    async def live() -> int:
+        task = asyncio.create_task(cli_server_process.ToolsProcess(notes.append, ["sh", "-c", program]).keep())
+        async with asyncio.timeout(120):
+            while True:
+                if mark.exists() and (text := mark.read_text()):
+                    break
+                await asyncio.sleep(0.01)
+        assert [note.event for note in notes] == ["tools.ended"]
+        assert Path(f"/proc/{int(text)}").exists()
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+        return int(text)
+
+    assert not Path(f"/proc/{asyncio.run(live())}").exists()
+
+
+def test_server_does_not_start_without_a_launcher(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(cli_server_process, "launchers_installed", lambda: False)
+    asyncio.run(asyncio.wait_for(cli_server_process.ToolsProcess(lambda _note: None).keep(), 5))
