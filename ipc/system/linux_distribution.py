@@ -1,4 +1,8 @@
-"""Detect the Linux distribution family from os-release(5), and provide its package names and paths."""
+"""Detect the Linux distribution family from os-release(5), and provide its package names and paths.
+
+This module holds the differences between distributions, as their package specifications state them. Optional features
+of a program are not listed, because they also vary between releases: callers query the installed program.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,8 @@ class Family(NamedTuple):
     installer: str
     settings: str
     """The directory for the environment files of daemons."""
+    corosync_log: str
+    """Corosync's log file, in the directory that its package creates."""
 
     def install(self, *needed: str) -> str:
         """Return the shell command that installs the given packages, using this family's names for them."""
@@ -27,24 +33,28 @@ class Family(NamedTuple):
         return others.get(self.name, others.get(self.base, needed))
 
 
-DEBIAN = Family("Debian", "Debian", "apt-get", "/etc/default")
+DEBIAN = Family("Debian", "Debian", "apt-get", "/etc/default", "/var/log/corosync/corosync.log")
 UBUNTU = DEBIAN._replace(name="Ubuntu")
-FEDORA = Family("Fedora", "Fedora", "dnf", "/etc/sysconfig")
+FEDORA = Family("Fedora", "Fedora", "dnf", "/etc/sysconfig", "/var/log/cluster/corosync.log")
 RHEL = FEDORA._replace(name="RHEL")
-SUSE = Family("SUSE", "SUSE", "zypper", "/etc/sysconfig")
+SUSE = Family("SUSE", "SUSE", "zypper", "/etc/sysconfig", "/var/log/cluster/corosync.log")
 FAMILIES = (DEBIAN, UBUNTU, FEDORA, RHEL, SUSE)
+SETTINGS_DIRECTORIES = tuple(dict.fromkeys(each.settings for each in FAMILIES))
+"""The directories for environment files in all families."""
 
 _ALL_AGENTS = "resource-agents-base resource-agents-extra"
 _ALL_DEVICES = "fence-agents-base fence-agents-extra"
 _PACKAGES = {
     "apache2": {"Fedora": "httpd"},
     "awscli": {"Ubuntu": "", "Fedora": "awscli2", "SUSE": "aws-cli"},  # Ubuntu has a snap
+    "dlm-controld": {"Fedora": "dlm", "SUSE": "libdlm"},
     "drbd-utils": {"Fedora": "drbd-utils drbd-pacemaker"},
     "fence-agents-aws": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-azure-arm": {"Debian": "fence-agents python3-azure", "Ubuntu": f"{_ALL_DEVICES} python3-azure"},
     "fence-agents-gce": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-kdump": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-sbd": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
+    "iproute2": {"Fedora": "iproute"},
     "kdump-tools": {"Fedora": "/usr/bin/kdumpctl", "SUSE": "kdump"},  # in kexec-tools on RHEL 9, later kdump-utils
     "nfs-kernel-server": {"Fedora": "nfs-utils"},
     "postgresql": {"Fedora": "postgresql-server", "SUSE": "postgresql-server"},
