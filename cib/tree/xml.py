@@ -112,7 +112,7 @@ def parse_xml(data: bytes | str, source: str = "") -> Element:
     except etree.XMLSyntaxError as error:
         where = f"{source}:" if source else ""
         line, column = error.position
-        raise MalformedXml(f"{where}{line}:{column}: {(error.msg or 'not XML').split(', line')[0]}") from None
+        raise MalformedXml(f"{where}{line}:{column}: {_first_line(error.msg)}") from None
 
 
 def parse_input(data: bytes, what: str) -> Element:
@@ -125,7 +125,7 @@ def parse_input(data: bytes, what: str) -> Element:
 def _refuse_depth(root: Element, source: str) -> None:
     too_deep = root.xpath("(//*[count(ancestor::*) >= $limit])[1]", limit=MAX_DEPTH) if _deep(root) else []
     if isinstance(too_deep, list) and too_deep:
-        raise ParseError(source, 0, 0, f"elements are nested deeper than {MAX_DEPTH}")
+        raise ParseError(source, 0, 0, _TOO_DEEP)
 
 
 def _deep(root: Element) -> bool:
@@ -150,10 +150,15 @@ def _first_line(message: str | None) -> str:
     """Return the first line of a parser error without its trailing position, which is reported separately."""
     if message and any(sign in message for sign in _TOO_LONG):
         return "a value or a comment is longer than the limit of 10,000,000 bytes"
-    return _PLACE.sub("", (message or "not well-formed").splitlines()[0])
+    if message and "Excessive depth" in message:
+        return _TOO_DEEP
+    return _PARSER_OPTION.sub("", _PLACE.sub("", (message or "not well-formed").splitlines()[0]))
 
 
-_TOO_LONG = ("Buffer size limit", "length too long", "too big found", "Huge input lookup")
+_TOO_LONG = ("Buffer size limit", "length too long", "too big found", "Huge input lookup", "Text node too long")
+_TOO_DEEP = f"elements are nested deeper than {MAX_DEPTH}"
+_PARSER_OPTION = re.compile(r",? (?:use|try|see) (?:XML_PARSE_HUGE|xmlCtxtSet).*")
+"""Matches libxml2's advice to change a parser option, which users cannot follow."""
 _PLACE = re.compile(r", line \d+, column \d+$")
 
 
