@@ -1,7 +1,7 @@
-"""The size limits of the CIB, which also bound the messages on sockets and links.
+"""The size limits of the CIB, which also bound input files and the messages on sockets and links.
 
-The constants are defaults. To change them, set the same variables in `/etc/default/heartbeat` on all nodes. The daemons
-pass the resulting limits to their cores.
+To change the CIB's limits, set the same variables in `/etc/default/heartbeat` on all nodes. The daemons pass the
+resulting limits to their cores.
 """
 
 from __future__ import annotations
@@ -17,6 +17,10 @@ LARGEST_MIB = 2047
 
 CONFIGURATION_BYTES_MAX = 64 * MIB
 DOCUMENT_BYTES_MAX = 512 * MIB
+IMPORT_BYTES_MAX = 8 * MIB
+"""The fixed limit for each file that `crm configure import` reads."""
+SMALL_FILE_BYTES_MAX = MIB
+"""The fixed limit for certificates, keys and similar files."""
 
 
 class Limits:

@@ -7,6 +7,8 @@ import stat
 import struct
 import time
 
+from ipc.files.limited_reading import read_limited
+
 LOCK_WAIT_S = 10.0
 """The time after which a lock is ignored, because any user who can read a file could lock it forever."""
 _POLL_S = 0.005
@@ -80,11 +82,11 @@ def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
     os.unlink(copy)
 
 
-def read_whole(name: str | os.PathLike[str]) -> bytes:
-    """Read a file, waiting for any `rewrite_file` in progress. Raises OSError."""
+def read_whole(name: str | os.PathLike[str], limit: int | None = None) -> bytes:
+    """Read a file with `read_limited`, waiting for any `rewrite_file` in progress. Raises OSError."""
     with open(name, "rb") as file:
         _lock(file.fileno(), fcntl.F_RDLCK)
-        return file.read()
+        return read_limited(file, os.fspath(name), limit)
 
 
 def _lock(descriptor: int, kind: int) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from importlib import import_module
 from io import BytesIO
 from types import ModuleType
@@ -10,7 +11,7 @@ from typing import IO, cast
 
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
-from ipc.size_limits import DOCUMENT_VARIABLE, limits_here
+from ipc.files.limited_reading import InputTooLarge, read_limited
 from manage.common.tool_error import Failure
 
 PACKED = (".bz2", ".gz", ".xz")
@@ -41,19 +42,28 @@ def _packer(name: str) -> ModuleType:
     return import_module({".bz2": "bz2", ".gz": "gzip", ".xz": "lzma"}[name[name.rindex(".") :]])
 
 
-def read_file(name: str) -> bytes:
-    """Return the decompressed content of a file. Raises Failure."""
+def read_file(name: str, limit: int | None = None) -> bytes:
+    """Return the decompressed content of a file. `limit` is as for `read_limited`. Raises Failure."""
     try:
-        return unpacked(read_whole(name), name)
+        return unpacked(read_whole(name, limit), name, limit)
     except OSError as error:
         raise Failure(exit_codes.NO_INPUT, f"Couldn't read {name}: {error.strerror}") from None
 
 
 def read_at_most(file: str | os.PathLike[str] | IO[bytes], name: str, size: int) -> bytes:
     """Return up to `size` decompressed bytes. Raises OSError, or ValueError if the compressed data is invalid."""
+    return _read(file, name, lambda content: content.read(size))
+
+
+def read_unpacked(file: str | os.PathLike[str] | IO[bytes], name: str, limit: int | None = None) -> bytes:
+    """Return all decompressed bytes, using `read_limited`. Raises the same errors as `read_at_most`."""
+    return _read(file, name, lambda content: read_limited(content, name, limit))
+
+
+def _read(file: str | os.PathLike[str] | IO[bytes], name: str, read: Callable[[IO[bytes]], bytes]) -> bytes:
     try:
         with open_unpacked(file, name) as content:
-            return content.read(size)
+            return read(content)
     except EOFError:
         raise ValueError(f"{name} is truncated") from None
     except OSError as error:
@@ -66,19 +76,16 @@ def read_at_most(file: str | os.PathLike[str] | IO[bytes], name: str, size: int)
         raise ValueError(f"cannot decompress {name} in the format that its suffix indicates: {error}") from None
 
 
-def unpacked(data: bytes, name: str) -> bytes:
+def unpacked(data: bytes, name: str, limit: int | None = None) -> bytes:
     """Decompress data according to its file name. Raises Failure if it is invalid or exceeds the size limit."""
     if not is_packed(name):
         return data
-    limit = limits_here().document
     try:
-        content = read_at_most(BytesIO(data), name, limit + 1)
+        return read_unpacked(BytesIO(data), name, limit)
     except ValueError as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
-    if len(content) > limit:
-        text = f"{name} exceeds {limit} bytes when decompressed; set {DOCUMENT_VARIABLE} to raise the limit"
-        raise Failure(exit_codes.CONFIG, text)
-    return content
+    except InputTooLarge as error:
+        raise Failure(exit_codes.CONFIG, f"cannot decompress {name}: {error.strerror}") from None
 
 
 def packed(data: bytes, name: str) -> bytes:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import shlex
+from io import BytesIO
 from typing import BinaryIO, TextIO
 
 from ipc import exit_codes
+from ipc.files.limited_reading import read_limited
 from manage.common.tool_error import Failure
 
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
@@ -17,15 +20,15 @@ def text_of(data: bytes, name: str) -> str:
         text = data.decode("utf-16" if data.startswith(_UTF_16) else "utf-8-sig")
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
-        advice = f"save it as UTF-8, or convert it: iconv -f iso-8859-1 -t utf-8 {name}"
+        advice = f"save it as UTF-8, or convert it: iconv -f iso-8859-1 -t utf-8 {shlex.quote(name)}"
         raise Failure(exit_codes.DATA_ERROR, f"{name}:{line}: the file is not valid UTF-8; {advice}") from None
     return _lines_of(text)
 
 
-def piped(stream: TextIO, size: int = -1) -> bytes:
-    """Return the raw bytes of a text stream, such as standard input. At most `size` bytes are read."""
+def piped(stream: TextIO, limit: int | None = None) -> bytes:
+    """Return the raw bytes of standard input, using `read_limited`. Raises OSError."""
     buffer: BinaryIO | None = getattr(stream, "buffer", None)
-    return stream.read(size).encode(errors="surrogateescape") if buffer is None else buffer.read(size)
+    return read_limited(buffer or BytesIO(stream.read().encode(errors="surrogateescape")), "standard input", limit)
 
 
 def piped_text(stream: TextIO) -> str:
