@@ -72,13 +72,15 @@ class Timing:
         """
         return 2 * self.read_delay_ms(peers)
 
-    def search_interval_ms(self, peers: int) -> int:
+    def search_interval_ms(self, peers: int, *, is_stable: bool = False) -> int:
         """Return the minimum interval between searches for the best set of mutually reachable nodes to form a
         membership.
 
-        The delay lets one search cover updates from many peers.
+        The delay lets one search cover updates from many peers. It is longer while the current membership is intact
+        (`is_stable`), because every starting node changes the heartbeats of all peers.
         """
-        return min(self.resend_ms, max(0, peers - FEW_PEERS) // 2)
+        shortest = min(self.resend_ms, max(0, peers - FEW_PEERS) // 2)
+        return max(shortest, self.loss_ms(peers)) if is_stable else shortest
 
     def growth_ms(self, peers: int) -> int:
         """Return how long to wait after a membership change before admitting more nodes.

@@ -196,7 +196,8 @@ class QuorumCore:
         return 2 * sum(name in self._nodes for name in view.names) > len(self._nodes)
 
     def _absent_voters(self, view: View) -> list[str]:
-        return [name for name in self._nodes if name not in view.names]
+        present = frozenset(view.names)
+        return [name for name in self._nodes if name not in present]
 
     def _other_voters(self, view: View) -> list[str]:
         return [name for name in view.names if name != self._me and name in self._nodes]

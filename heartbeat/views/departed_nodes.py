@@ -64,7 +64,7 @@ class Departed:
 
         The result is empty while this node is not a member itself.
         """
-        return () if view is None else tuple(sorted(name for name in self._down if name not in view.names))
+        return () if view is None or not self._down else tuple(sorted(set(self._down).difference(view.names)))
 
     def lost(self, view: View | None) -> tuple[tuple[str, ...], Milliseconds]:
         """Return the sorted names of the lost nodes that are not known to be down, and the time of the latest loss."""

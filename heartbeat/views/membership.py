@@ -233,9 +233,11 @@ class Membership:
 
         The check may be delayed briefly, so that it covers updates from many peers.
         """
-        at = Milliseconds(self._looked_at + self._timing.search_interval_ms(len(self._detector.heard)))
         if self._news_at is not None:
             return []
+        is_stable = self._view is not None and not self.is_agreeing
+        interval_ms = self._timing.search_interval_ms(len(self._detector.heard), is_stable=is_stable)
+        at = Milliseconds(self._looked_at + interval_ms)
         if now >= at:
             return self._evaluate(now)
         self._news_at = now
@@ -362,6 +364,7 @@ class Membership:
         )
 
     def _candidates(self, now: Milliseconds, among: tuple[Member, ...] | None = None) -> list[Candidate]:
+        allowed = None if among is None else frozenset(among)
         return [
             Candidate(
                 member=heartbeat.sender,
@@ -373,7 +376,7 @@ class Membership:
             for name, heartbeat in sorted(self._detector.heard.items())
             if not heartbeat.is_goodbye
             and (heartbeat.ready or heartbeat.view is not None)
-            and (among is None or heartbeat.sender in among)
+            and (allowed is None or heartbeat.sender in allowed)
         ]
 
     def _propose_when_due(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
