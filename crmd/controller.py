@@ -562,7 +562,7 @@ class Controller:
                 self._begin_term()
             case FsaAction.WAIT_FOR_OFFER:
                 election.standing = Candidacy(is_dc=False, served=0)
-                self._outbox.timer(OFFER_TIMER, now + self._settings.join_bound_ms)
+                self._outbox.timer(OFFER_TIMER, now + self._settings.join_bound_ms * election.timeout_factor())
             case FsaAction.REQUEST:
                 election.standing = Candidacy(is_dc=False, served=0)
                 member.local_replica.role(RoleChanged("none"), now)

@@ -154,7 +154,14 @@ class LocalMember:
         self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)
         self.pings = Pings(outbox, links)
         self.follower = follower = Follower(
-            outbox, me, settings.incarnation, node, self.connections, cib, settings.beat_ms
+            outbox,
+            me,
+            settings.incarnation,
+            node,
+            self.connections,
+            cib,
+            settings.beat_ms,
+            self.election.timeout_factor,
         )
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
@@ -323,6 +330,7 @@ class LocalMember:
         """Remember that the DC has written the state of all current members to the CIB."""
         assert self.membership.view is not None
         self.follower.recorded = self.membership.view.members
+        self.election.join_completed()
 
     # the executor
 

@@ -34,6 +34,9 @@ ALL = ""
 ALL_TO_ALL_MAX = 5
 """The largest view that votes without a collector, which costs few extra messages and saves one message delay."""
 COLLECTORS = 2
+MEMBERS_PER_TIMEOUT = 16
+"""Each multiple of this many members extends the timeouts, because a collector or DC has more messages to process."""
+TIMEOUT_FACTOR_MAX = 16
 MINUTE_MS = 60_000
 AHEAD = 1_000_000
 """A ranking bonus that exceeds the number of members of any cluster."""
@@ -114,11 +117,13 @@ class Election:
         self._me = me
         self._incarnation = incarnation
         self._started = started
-        self._vote_bound_ms = vote_bound_ms
+        self._base_timeout_ms = vote_bound_ms
         self._view = 0
         self._members: tuple[str, ...] = ()
         self._up: dict[str, bool] = {}
         self._round = 0
+        self._completed_round = 0
+        """The last round of this view in which the DC completed the join, or 0."""
         self._count: _Round | None = None
         """The state of the current round, or None once its winner is known."""
         self.standing = Candidacy(is_dc=False, served=0)
@@ -149,9 +154,27 @@ class Election:
         """The members whose votes are known to be overdue."""
         return self._count.overdue if self._count is not None else ()
 
+    def timeout_factor(self) -> int:
+        """Return the multiplier for the timeouts after which this node gives up on a voter, a collector or the DC.
+
+        It grows with the cluster's size, and doubles with each consecutive round that ended before the join was
+        complete. With fixed timeouts, an overloaded cluster would abandon every round and add to its own load.
+        """
+        failed_rounds = max(0, self._round - self._completed_round - 1)
+        return min(TIMEOUT_FACTOR_MAX, (1 + len(self._members) // MEMBERS_PER_TIMEOUT) << failed_rounds)
+
+    @property
+    def _vote_bound_ms(self) -> int:
+        return self._base_timeout_ms * self.timeout_factor()
+
+    def join_completed(self) -> None:
+        """Reset the backoff, because the current round has produced a working DC."""
+        self._completed_round = self._round
+
     def view(self, number: int, members: tuple[str, ...], up: dict[str, bool], now: Milliseconds) -> None:
         """Start election round 1 for a new membership. `up` indicates which members have a running controller."""
         self._view, self._members, self._up = number, members, dict(up)
+        self._completed_round = 0
         self._decide(self._begin(1, "view", now))
 
     def leave(self) -> None:
@@ -315,7 +338,7 @@ class Election:
         It may end once at least half of the members have voted and no new vote has arrived for a while. Otherwise it
         ends only after a longer timeout, because several minorities could each elect their own DC.
         """
-        if now >= count.began + self._vote_bound_ms + len(self._members) * self._vote_bound_ms // 4:
+        if now >= count.began + self._vote_bound_ms + len(self._members) * self._base_timeout_ms // 4:
             return True
         is_quiet = now >= max(count.began + self._vote_bound_ms, count.grew_at + self._vote_bound_ms // 2)
         return is_quiet and len(count.votes) >= len(silent)

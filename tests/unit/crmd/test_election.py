@@ -234,9 +234,9 @@ def test_a_hundred_members_need_three_messages_each():
 
 def test_silent_collector_costs_one_timeout():
     cluster = many(100, silent=["n001"])
-    cluster.run(999)
+    cluster.run(6999)
     assert cluster.winners() == []
-    cluster.run(1000)
+    cluster.run(7000)
 
     assert cluster.winners() == ["n005"] * 99
     assert cluster.sent < 5 * 99
@@ -244,16 +244,16 @@ def test_silent_collector_costs_one_timeout():
 
 def test_votes_are_broadcast_after_two_silent_collectors():
     cluster = many(20, silent=["n001", "n002"])
-    cluster.run(1999)
+    cluster.run(3999)
     assert (cluster.winners(), cluster.nodes["n009"].waits_for) == ([], ("n001",))
-    cluster.run(2000)
+    cluster.run(4000)
 
     assert cluster.winners() == ["n005"] * 18
 
 
 def test_a_collector_that_waits_for_a_member_keeps_its_voters():
     cluster = many(100, silent=["n050"])
-    cluster.run(1000)
+    cluster.run(7000)
 
     assert cluster.winners() == ["n005"] * 99
     assert cluster.sent < 5 * 99
@@ -277,10 +277,10 @@ def test_members_on_released_versions_receive_all_votes_without_delay(released):
 def test_minority_elects_after_a_size_dependent_timeout_and_logs_missing_votes():
     silent = tuple(f"n{number:03}" for number in range(10, 21))
     cluster = many(20, silent=silent)
-    cluster.run(5999)
+    cluster.run(6999)
     assert cluster.winners() == []
     assert cluster.nodes["n001"].waits_for == cluster.nodes["n009"].waits_for == silent
-    cluster.run(6000)
+    cluster.run(7000)
 
     assert cluster.winners() == ["n005"] * 9
 
@@ -306,3 +306,18 @@ def test_timeout_is_extended_while_votes_arrive():
         cluster.deliver(400 * step)
 
     assert cluster.winners() == ["n005"] * 20
+
+
+def test_timeouts_double_until_a_join_completes_or_the_view_changes():
+    election = Election(Outbox(), "n1", 1, T0, 1000)
+    election.view(1, ("n1", "n2"), {"n2": True}, T0)
+
+    def after_another_round():
+        election.next_round("timeout", T0)
+        return election.timeout_factor()
+
+    assert [after_another_round() for _ in range(5)] == [2, 4, 8, 16, 16]
+    election.join_completed()
+    assert [after_another_round() for _ in range(2)] == [1, 2]
+    election.view(2, ("n1", "n2"), {"n2": True}, T0)
+    assert [election.timeout_factor(), after_another_round()] == [1, 2]
