@@ -22,7 +22,8 @@ class PauseAwareTimeout:
     It runs as a series of short timers, so that a pause shows up as a timer that fires late.
     """
 
-    def __init__(self, timer: str, limit_ms: int, since: Milliseconds) -> None:
+    def __init__(self, timer: str, limit_ms: int, since: Milliseconds, stretch_max: int = STRETCH_MAX) -> None:
+        self._stretch_max = stretch_max
         self._timer = timer
         self._step_ms = max(1, min(limit_ms // STEPS, STEP_MS_MAX))
         self._ends_at = since + limit_ms
@@ -40,7 +41,7 @@ class PauseAwareTimeout:
         process waited for a CPU since the last timer.
         """
         late_ms = now - self._due
-        not_counted = min(starved_ms, self._step_ms - self._step_ms // STRETCH_MAX)
+        not_counted = min(starved_ms, self._step_ms - self._step_ms // self._stretch_max)
         if late_ms > LATE_MS:
             # The pause began somewhere in this step.
             not_counted = late_ms + max(not_counted, self._step_ms // 2)

@@ -34,7 +34,7 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from ipc.log.record import Level, Note
-from ipc.pause_aware_timeout import PauseAwareTimeout
+from ipc.pause_aware_timeout import STRETCH_MAX, PauseAwareTimeout
 from ipc.supervision import ProcessName, StopEverything
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -45,6 +45,8 @@ DEATHS_MAX = 3
 DEATHS_WINDOW_MS = 60_000
 ATTACH_MS = 20_000
 """A child that runs but does not attach within this time is killed and started again."""
+ATTACH_STRETCH_MAX = 50
+"""How far CPU starvation extends `ATTACH_MS`. Restarting a child that is merely slow would repeat all its work."""
 
 HANG_MS = 10_000
 """A controller that stops sending keepalives for this long is killed and restarted."""
@@ -244,7 +246,7 @@ class Supervisor:
         if child.alive:
             return  # a surviving child attached meanwhile; the new one finds the lock held and exits
         child.state, child.pid = ChildState.RUNNING, pid
-        effects.append(self._limit(child.timer, child, ATTACH_MS, now))
+        effects.append(self._limit(child.timer, child, ATTACH_MS, now, ATTACH_STRETCH_MAX))
         effects.append(_note("info", "process.started", f"{child.name} is started", child))
 
     def _attached(self, child: _Child, pid: int, effects: list[SupervisorEffect]) -> None:
@@ -273,7 +275,7 @@ class Supervisor:
         if pid != child.pid or child.state is not ChildState.ATTACHED:
             return
         child.state = ChildState.RUNNING
-        effects.append(self._limit(child.timer, child, ATTACH_MS, now))
+        effects.append(self._limit(child.timer, child, ATTACH_MS, now, ATTACH_STRETCH_MAX))
         if child is self._crmd:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)
@@ -334,7 +336,7 @@ class Supervisor:
             text = f"{child.name} is running but has not connected to heartbeat; killing and restarting it"
             effects.append(_note("error", "process.unattached", text, child))
             effects.append(KillProcess(child.name, child.pid))
-            effects.append(self._limit(child.timer, child, ATTACH_MS, now))
+            effects.append(self._limit(child.timer, child, ATTACH_MS, now, ATTACH_STRETCH_MAX))
 
     # the controller state that peers see
 
@@ -451,8 +453,10 @@ class Supervisor:
 
     # timers
 
-    def _limit(self, timer: str, child: _Child, limit_ms: int, now: Milliseconds) -> SetTimer:
-        patience = PauseAwareTimeout(timer, limit_ms, now)
+    def _limit(
+        self, timer: str, child: _Child, limit_ms: int, now: Milliseconds, stretch_max: int = STRETCH_MAX
+    ) -> SetTimer:
+        patience = PauseAwareTimeout(timer, limit_ms, now, stretch_max)
         self._limits[timer] = _Limit(child, patience, child.starved_ms)
         return patience.step(now)
 

@@ -233,6 +233,18 @@ def test_failed_child_start_is_retried_with_backoff() -> None:
     assert node.wait(1000) == [StartProcess("crmd")]
 
 
+def test_a_starved_child_is_not_restarted_while_it_starts():
+    node = Node()
+    node.give(Begin())
+    node.attach("lrmd")
+    node.run("crmd")
+    node.starved_share = 0.95
+    kill = KillProcess("crmd", node.pids["crmd"])
+
+    assert kill not in node.wait(10 * ATTACH_MS)
+    assert kill in node.wait(20 * ATTACH_MS)
+
+
 def test_a_child_that_does_not_attach_is_killed() -> None:
     node = Node()
     node.give(Begin())
