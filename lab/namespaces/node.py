@@ -173,7 +173,8 @@ class Node:
 
     def _cut_power(self) -> None:
         self._switch.set_port(self._port, up=False)
-        os.kill(self._pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):  # The node may have died since the caller checked.
+            os.kill(self._pid, signal.SIGKILL)
         if self._holder is not None:
             self._holder.wait(timeout=10)
         self._clear()
