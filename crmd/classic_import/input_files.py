@@ -111,8 +111,11 @@ def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:
 
     def knows_status(name: str) -> bool:
         path = next((directory / name for directory in directories if executable(directory / name)), None)
+        if path is None:
+            return True
         try:
-            text = path.read_bytes()[:_SCRIPT_BYTES] if path is not None else b""
+            with path.open("rb") as file:
+                text = file.read(_SCRIPT_BYTES)
         except OSError:
             return True
         lines = [line for line in text.splitlines() if not line.lstrip().startswith(b"#")]

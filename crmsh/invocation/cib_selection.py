@@ -10,6 +10,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 from manage.cib_backend import Backend, FileBackend, LiveBackend
+from manage.common.text_files import piped
 from manage.common.tool_error import Failure
 
 
@@ -92,7 +93,7 @@ class _StandardStreams(FileBackend):
     def content(self) -> bytes:
         """Return the last document written, or else standard input, which is read only once."""
         if self._data is None:
-            self._data = sys.stdin.buffer.read()
+            self._data = piped(sys.stdin)
         return self._data
 
     def write(self, data: bytes) -> None:

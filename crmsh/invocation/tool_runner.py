@@ -32,6 +32,7 @@ from manage.common.option_parser import (
     help_text,
     parse,
 )
+from manage.common.text_files import piped
 from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.xml_result import XmlTag, envelope, finish
 
@@ -257,7 +258,7 @@ def standard_input() -> bytes:
     """Read all of standard input. Reading a terminal requires a process that is attached to that terminal."""
     if sys.stdin.isatty():
         need_own_process()
-    return sys.stdin.buffer.read()
+    return piped(sys.stdin)
 
 
 def exit_quickly(code: int) -> NoReturn:

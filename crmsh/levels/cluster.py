@@ -19,6 +19,7 @@ from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import with_confirmation_flags
 from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc import entry_points
+from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.actions.edit_configuration import set_property
@@ -262,7 +263,7 @@ def copy_file(session: ShellSession, arguments: list[str]) -> None:
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
     try:
-        content, mode = Path(name).read_bytes(), Path(name).stat().st_mode & 0o777
+        content, mode = read_whole(name), Path(name).stat().st_mode & 0o777
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     refused = []
@@ -284,7 +285,7 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
     name, *named = [word for word in arguments if word != "--checksum"]
     name = str(Path(name).absolute())
     try:
-        ours = Path(name).read_bytes()
+        ours = read_whole(name)
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     nodes = [node for node in _nodes(session, named or ["--all"]) if not is_local_node(node)]

@@ -13,6 +13,7 @@ from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.generated_configuration import generated_configuration
 from crmsh.shell.dry_run_backend import effects
+from ipc.size_limits import IMPORT_BYTES_MAX
 from manage.common.compression import read_file
 from manage.common.text_files import piped
 from manage.configuration.show import changed_objects, text_of
@@ -67,7 +68,7 @@ def _source(word: str) -> Source:
     node, equals, name = word.partition("=")
     if not equals or "/" in node or os.path.exists(word):
         node, name = "", word
-    return Source(name, piped(sys.stdin) if name == "-" else read_file(name), node)
+    return Source(name, piped(sys.stdin, IMPORT_BYTES_MAX) if name == "-" else read_file(name, IMPORT_BYTES_MAX), node)
 
 
 def _preview(session: ShellSession, proposal: Proposal) -> str:

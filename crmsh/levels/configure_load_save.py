@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 from urllib.request import urlopen
@@ -12,7 +11,7 @@ from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.json_documents import Text
 from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
-from ipc.size_limits import DOCUMENT_VARIABLE, limits_here
+from ipc.files.limited_reading import read_limited
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import LanguageError
@@ -56,29 +55,15 @@ def load(session: ShellSession, arguments: list[str]) -> None:
 
 def read_source(name: str) -> bytes:
     """Return the content of a file, a URL or standard input. Raises Failure or OSError."""
-    limit, path = limits_here().document, name.removeprefix("file://")
-    data: bytes
     if name == "-":
-        data = piped(sys.stdin, limit + 1)
-    elif name.startswith(("http://", "https://", "ftp://")):
-        with urlopen(name, timeout=30) as reply:
-            data = reply.read(limit + 1)
-            if len(data) <= limit and getattr(reply, "length", None):
-                raise CommandError(f"the download of {name} is incomplete")
-    elif os.path.isfile(path) and os.path.getsize(path) > limit:
-        raise _too_large(name, limit)
-    elif os.path.isfile(path) or os.path.isdir(path) or not os.path.exists(path):
-        data = read_file(path)
-    else:
-        with open(path, "rb") as stream:  # A pipe or device has no size.
-            data = stream.read(limit + 1)
-    if len(data) > limit:
-        raise _too_large(name, limit)
+        return piped(sys.stdin)
+    if not name.startswith(("http://", "https://", "ftp://")):
+        return read_file(name.removeprefix("file://"))
+    with urlopen(name, timeout=30) as reply:
+        data = read_limited(reply, name)
+        if getattr(reply, "length", None):
+            raise CommandError(f"the download of {name} is incomplete")
     return data
-
-
-def _too_large(name: str, limit: int) -> CommandError:
-    return CommandError(f"{name} exceeds {limit} bytes; set {DOCUMENT_VARIABLE} to raise the limit")
 
 
 def _load_text(session: ShellSession, text: str, name: str, method: str) -> None:

@@ -23,7 +23,9 @@ from host.install.system_files import CONSOLE, CONSOLE_OPTIONS
 from host.install.system_setup import prepare_console
 from host.joining.node_service_control import run_program
 from ipc import exit_codes
+from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
+from ipc.size_limits import SMALL_FILE_BYTES_MAX
 from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, run_on
 from manage.certificates import InvalidCertificate, check_custom_certificate
 from manage.common.atomic_files import write_atomically
@@ -183,7 +185,7 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
         return
     path = Path(names[0]).expanduser()
     try:
-        pem = path.read_bytes()
+        pem = read_whole(path, SMALL_FILE_BYTES_MAX)
         found = check_custom_certificate(pem, os.uname().nodename)
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from None

@@ -17,8 +17,10 @@ from cib.values.scalars import leading_integer
 from crmd.remote_access.credential_files import CA, CA_KEY, DEFAULT_PORT, OWN_CA, SERVER, SESSIONS, USERS
 from crmd.remote_access.users import SALT_BYTES, is_user_name, read_users, with_certificate, with_password, without_user
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
+from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import confine, make_directory
+from ipc.size_limits import SMALL_FILE_BYTES_MAX
 from manage.actions.acl_roles import NOTHING, ROLE_DESCRIPTIONS, ROLES, assign_role, remove_user_acl
 from manage.actions.edit_configuration import edit
 from manage.actions.run_on_nodes import is_local_node, known_nodes, put_file
@@ -55,7 +57,7 @@ def _directory() -> Path:
 
 def _read(path: Path) -> bytes:
     try:
-        return path.read_bytes()
+        return read_whole(path, SMALL_FILE_BYTES_MAX)
     except FileNotFoundError:
         return b""
     except OSError as error:
@@ -170,7 +172,10 @@ def note_missing_acl(session: ShellSession, user: str) -> None:
 def ask_secret(what: str) -> str:
     """Read a secret: prompt twice without echo on a terminal, otherwise read one line of standard input."""
     if not sys.stdin.isatty():
-        return sys.stdin.readline().rstrip("\n")
+        line = sys.stdin.readline(SMALL_FILE_BYTES_MAX + 1)
+        if len(line) > SMALL_FILE_BYTES_MAX:
+            raise CommandError(f"standard input: the line exceeds the limit of {SMALL_FILE_BYTES_MAX} characters")
+        return line.rstrip("\n")
     secret = getpass(f"{what}: ")
     if getpass("Again: ") != secret:
         raise CommandError("the two values that you typed do not match: nothing was changed")

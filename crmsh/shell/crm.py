@@ -16,6 +16,7 @@ from crmsh.levels.command_framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.signal_exit import exit_on_signal
+from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from ipc.version import VERSION
@@ -292,13 +293,9 @@ def _line_of(session: ShellSession, words: list[str]) -> str:
 
 def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
     try:
-        if name == "-":
-            text = piped_text(sys.stdin)
-        else:
-            with open(name, "rb") as file:
-                text = text_of(file.read(), name)
+        text = piped_text(sys.stdin) if name == "-" else text_of(read_whole(name), name)
     except (OSError, Failure) as error:
-        sys.stderr.write(f"ERROR: cannot read {name}: {error}\n")
+        sys.stderr.write(f"ERROR: cannot read {name}: {error.strerror if isinstance(error, OSError) else error}\n")
         return 2
     if words and not run_line(session, _line_of(session, words)):
         return 1

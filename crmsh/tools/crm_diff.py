@@ -14,6 +14,7 @@ from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
+from ipc.files.atomic_write import read_whole
 from manage.common.compression import unpacked
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.tool_error import Failure
@@ -131,8 +132,7 @@ def _input(call: ToolCall, name: str, which: str) -> bytes:
     if name == "-" or (which != "first" and call.given.has("stdin")):
         return standard_input()
     try:
-        with open(name, "rb") as file:
-            return unpacked(file.read(), name)
+        return unpacked(read_whole(name), name)
     except OSError as error:
         raise unreadable(call, _refusal(which), f"{name}: {error.strerror}") from None
 

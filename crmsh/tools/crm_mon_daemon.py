@@ -48,7 +48,8 @@ def _is_running(note: Path, target: str) -> bool:
     overwrite the PID file.
     """
     try:
-        process = int(note.read_text(encoding="ascii"))
+        with note.open("rb") as file:
+            process = int(file.read(32))
         line = Path(f"/proc/{process}/cmdline").read_bytes()
     except (OSError, ValueError):
         return False

@@ -18,6 +18,7 @@ from ipc import exit_codes
 from ipc.files.permissions import private
 from manage.cib_backend import FileBackend
 from manage.common.compression import packed, read_file
+from manage.common.text_files import piped
 from manage.common.tool_error import Failure
 from manage.simulation.attributes_and_failures import Details
 from manage.simulation.event_injection import inject
@@ -54,7 +55,7 @@ def read(source: str) -> bytes:
     if source == LIVE:
         return open_backend().read()
     if source == STANDARD_INPUT:
-        return sys.stdin.buffer.read()
+        return piped(sys.stdin)
     return read_file(source)
 
 

@@ -27,6 +27,7 @@ from host.joining.host_facts import interfaces
 from host.joining.messages import Finding, Interface
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
+from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
@@ -147,8 +148,7 @@ def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
 def read(path: Path) -> Backup:
     """Read and verify a backup file. Raises Failure."""
     try:
-        with path.open("rb") as file:
-            return from_bytes(file.read(BYTES_MAX), str(path))
+        return from_bytes(read_whole(path, BYTES_MAX), str(path))
     except OSError as error:
         raise Failure(exit_codes.NO_INPUT, f"cannot read {path}: {error.strerror}") from None
 

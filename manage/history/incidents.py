@@ -19,6 +19,7 @@ from crmd.incidents.incident_text import describe
 from crmd.incidents.records import Incident, Outage, merged
 from crmd.incidents.storage import DIRECTORY, IncidentFiles, NodeIncidents
 from ipc import exit_codes
+from ipc.files.atomic_write import read_whole
 from ipc.transport.safe_decoding import from_json
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.common.durations import human_duration
@@ -119,7 +120,7 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
     try:
         if is_live:
             return IncidentFiles(directory / DIRECTORY).account(since)
-        return from_json((directory / INCIDENTS).read_bytes(), NodeIncidents)
+        return from_json(read_whole(directory / INCIDENTS), NodeIncidents)
     except OSError as error:
         return f"{error.filename}: {error.strerror}"
     except msgspec.MsgspecError as error:

@@ -6,7 +6,7 @@ can also be read.
 
 from __future__ import annotations
 
-import gzip
+import lzma
 import os
 import shutil
 import tarfile
@@ -22,7 +22,10 @@ from msgspec import Struct
 
 from heartbeat.config.ha_cf import read_ha_cf
 from ipc import exit_codes
+from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
+from ipc.size_limits import SMALL_FILE_BYTES_MAX
+from manage.common.compression import open_unpacked
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
 from manage.common.tool_error import Failure
 from pengine.local_timezone import local_zone, process_zone
@@ -41,7 +44,8 @@ NESTING_MAX = 4
 """How many directory levels are searched for the node directories."""
 UNPACKED_BYTES_MAX = 4 << 30
 """The maximum unpacked size of a report. Larger reports are rejected so that they cannot fill the disk."""
-_ZIP, _ZSTD, _COMPRESSED = b"PK\3\4", b"\x28\xb5\x2f\xfd", (b"BZh", b"\x1f\x8b", b"\xfd7zXZ")
+_ZIP, _ZSTD = b"PK\3\4", b"\x28\xb5\x2f\xfd"
+_COMPRESSED = {b"BZh": ".bz2", b"\x1f\x8b": ".gz", b"\xfd7zXZ": ".xz", b"\x5d\0\0\x80": ".xz"}
 """The magic bytes of the archive and compression formats."""
 
 
@@ -163,7 +167,7 @@ def _log_in(directory: Path) -> Path | None:
 
 def _node_files(directory: Path) -> NodeLogs:
     try:
-        zone = local_zone((directory / ZONE_FILE).read_text(encoding="ascii", errors="replace").strip())
+        zone = local_zone(read_whole(directory / ZONE_FILE, SMALL_FILE_BYTES_MAX).decode("ascii", "replace").strip())
     except OSError:
         zone = process_zone()
     cib = directory / "cib.xml"
@@ -190,7 +194,7 @@ def unpack(path: Path, into: Path) -> None:
                     exit_codes.DATA_ERROR, f"cannot unpack {path}: its contents exceed {UNPACKED_BYTES_MAX >> 30} GiB"
                 )
             _write(into, name, changed_at, content)
-    except (OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, RuntimeError) as error:
+    except (OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, RuntimeError) as error:
         # RuntimeError: a zip file that needs a password, or a compression that Python lacks.
         what = "is not a report archive (tar or zip)"
         if head.startswith((_ZIP, *_COMPRESSED)):
@@ -200,11 +204,9 @@ def unpack(path: Path, into: Path) -> None:
 
 def _tarred(path: Path, head: bytes) -> Iterator[tuple[str, int, float, IO[bytes]]]:
     """Yield the name, size, modification time and content of each file in a tar archive."""
-    # The gzip reader in tarfile fails on the extra header field that bgzip and dictzip write.
-    with (
-        gzip.open(path) if head.startswith(b"\x1f\x8b") else path.open("rb") as file,
-        tarfile.open(fileobj=file, mode="r|" if isinstance(file, gzip.GzipFile) else "r|*") as archive,
-    ):
+    # tarfile's own decompression does not limit its memory, and fails on the header field that bgzip writes.
+    suffix = next((suffix for magic, suffix in _COMPRESSED.items() if head.startswith(magic)), "")
+    with open_unpacked(path, suffix) as file, tarfile.open(fileobj=file, mode="r|") as archive:
         for member in archive:
             if member.isfile() and (content := archive.extractfile(member)) is not None:
                 yield member.name, member.size, member.mtime, content

@@ -8,8 +8,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from cib.tree.xml import MAX_BYTES
-from manage.common.compression import plain_name, read_at_most
+from manage.common.compression import plain_name, read_at_most, read_unpacked
 
 NAME_OF_INPUT = re.compile(r"pe-(input|warn|error)-(\d+)(?:\.(?:bz2|gz|xz))?")
 _AT = re.compile(rb"<cib\b[^>]*? execution-date=\"(\d+)\"")
@@ -31,7 +30,7 @@ class SavedInput(Struct, frozen=True):
 
     def read(self) -> bytes:
         """Return the decompressed XML. Raises OSError and ValueError."""
-        return read_at_most(self.path, self.path.name, MAX_BYTES)
+        return read_unpacked(self.path, self.path.name)
 
 
 def saved_inputs(directory: Path, node: str, since: float, until: float) -> Iterator[SavedInput]:
