@@ -15,6 +15,7 @@ from __future__ import annotations
 import errno
 import os
 import re
+import shlex
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -384,8 +385,8 @@ class Store:
         kept = self._files.directory / name
         text = (
             f"{self._source} was changed while the cluster is running. The edit was not applied and is "
-            f"saved as {kept}. To apply it, run `crm configure load replace {kept}` or `cibadmin "
-            f"--replace --xml-file {kept}`"
+            f"saved as {kept}. To apply it, run `crm configure load replace {shlex.quote(str(kept))}` or `cibadmin "
+            f"--replace --xml-file {shlex.quote(str(kept))}`"
         )
         self._log("warning", "cib.edited.running", text, kept=name)
 

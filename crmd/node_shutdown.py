@@ -6,6 +6,7 @@ responds in time, the node stops its resources itself (`crmd.member.local_resour
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable
 from typing import Never
 
@@ -216,7 +217,7 @@ class NodeShutdown:
             text = (
                 f"This node has no quorum and fencing is off, so {', '.join(sorted(lost))} may start the resources "
                 f"left running here. Before maintenance ends, start {self._me} again, or run this on a node with "
-                f"quorum: crm_attribute -N {self._me} -n left-running -v {to_text(self._leaves)}"
+                f"quorum: crm_attribute -N {self._me} -n left-running -v {shlex.quote(to_text(self._leaves))}"
             )
             self._outbox.note("warning", "leave.no_quorum", text)
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shlex
 import stat
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -171,7 +172,13 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
         if is_open:
             text = f"{kind}: all users can read the parameters of {device} in {holder}, including any password"
             problems.append(
-                Problem("warning", path, line, text, expected=f"a file that only root can read: chmod 600 {holder}")
+                Problem(
+                    "warning",
+                    path,
+                    line,
+                    text,
+                    expected=f"a file that only root can read: chmod 600 {shlex.quote(str(holder))}",
+                )
             )
     return problems
 

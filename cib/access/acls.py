@@ -10,6 +10,7 @@ Source: Pacemaker's ACLs (the `acls` section and the `enable-acl` option).
 from __future__ import annotations
 
 import copy
+import shlex
 from collections.abc import Iterator
 
 import msgspec
@@ -122,7 +123,7 @@ class Access:
             f"the ACLs do not allow user {self.subject.user} to {deed}",
             (
                 "to list this user's permissions, run as root: cibadmin --query --show-access --user "
-                f"{self.subject.user}",
+                f"{shlex.quote(self.subject.user)}",
             ),
         )
 

@@ -9,6 +9,7 @@ Source: the behaviour of `cibadmin --upgrade`.
 from __future__ import annotations
 
 import copy
+import shlex
 from collections.abc import Iterator
 
 from cib.catalogue.legacy_option_names import (
@@ -160,7 +161,7 @@ class _Step:
             self._told.lost(
                 pair,
                 f"option {name}={value} is dropped because {section} {why}. To keep the value, run 'crm "
-                f"configure {section} {new_name}={pair.get('value')}'",
+                f"configure {section} {new_name}={shlex.quote(pair.get('value', ''))}'",
             )
             return
         pair.set("name", new_name)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import shlex
 from collections.abc import Sequence
 from datetime import UTC, datetime, tzinfo
 from importlib.resources import files
@@ -117,6 +118,7 @@ _TEMPLATES = Environment(
 )
 _TEMPLATES.filters |= {
     "clock": _clock,
+    "shell": shlex.quote,
     "whole": _whole,
     "day": _day,
     "since": _since,

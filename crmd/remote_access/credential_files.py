@@ -6,6 +6,7 @@ Like authkeys, the directory is identical on all nodes. A remote client needs on
 from __future__ import annotations
 
 import os
+import shlex
 import ssl
 import stat
 from pathlib import Path
@@ -99,7 +100,10 @@ def read_private(path: Path) -> bytes:
             if not stat.S_ISREG(status.st_mode):
                 raise UnusableFile(f"{path} is not a regular file")
             if status.st_uid not in (0, os.geteuid()) or status.st_mode & 0o077:
-                raise UnusableFile(f"{path} must be accessible only to root. Run: chown root {path}; chmod 600 {path}")
+                raise UnusableFile(
+                    f"{path} must be accessible only to root. Run: chown root "
+                    f"{shlex.quote(str(path))}; chmod 600 {shlex.quote(str(path))}"
+                )
             return os.read(descriptor, FILE_BYTES_MAX)
         finally:
             os.close(descriptor)

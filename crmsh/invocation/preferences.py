@@ -7,6 +7,7 @@ entries are preserved.
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator
 
 import msgspec
@@ -140,7 +141,10 @@ def distrusted(path: str) -> str:
     place = open_to_others(path)
     if not place:
         return ""
-    return f"{path} is ignored because {place} is world-writable; check its contents, then run: chmod go-w {place}"
+    return (
+        f"{path} is ignored because {place} is world-writable; check its contents, then run: chmod go-w "
+        f"{shlex.quote(str(place))}"
+    )
 
 
 def load() -> tuple[dict[str, str], list[str]]:

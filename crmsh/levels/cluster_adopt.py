@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import time
 
 from cib.configuration import nodes
@@ -105,7 +106,7 @@ def _transfer_tickets(session: ShellSession, left: Document) -> None:
         except BackendError as error:
             why = error.text
         if time.monotonic() > until:
-            grants = tuple(f"  crm site ticket grant {name}" for name in ticket_transfer.granted(left))
+            grants = tuple(f"  crm site ticket grant {shlex.quote(name)}" for name in ticket_transfer.granted(left))
             text = (
                 f"{_here()} has been migrated, but its tickets could not be transferred ({why}): check them "
                 "before you end maintenance mode"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from collections.abc import Sequence
 
 from msgspec import Struct, field
@@ -254,7 +255,7 @@ def _links(session: ShellSession, named: Sequence[str]) -> list[Interface]:
         session.out("\n".join(map(_described, found)))
         if session.agree or not can_prompt(session):
             text = f"this machine is connected to {len(found)} networks: use -i to select the one that the nodes share"
-            raise CommandError(text, (f"  crm cluster init -y -i {found[0].device}",))
+            raise CommandError(text, (f"  crm cluster init -y -i {shlex.quote(found[0].device)}",))
         first = _ask(session, "Which network do the nodes share", found[0].device)
         named = [first, *filter(None, [_ask(session, "Second network, for redundancy", "")])]
     links = [_find_interface(word, every) for word in named] or found

@@ -6,6 +6,7 @@ import hashlib
 import os
 import re
 import secrets
+import shlex
 import socket
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -120,7 +121,7 @@ def _create_token(
 ) -> None:
     if user not in users.names():
         text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
-        raise CommandError(text, (f"to create the user, run 'crm cluster remote password {user}'",))
+        raise CommandError(text, (f"to create the user, run 'crm cluster remote password {shlex.quote(user)}'",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, looks_only)
     digest = hashlib.sha256(secret.encode()).hexdigest()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 
 from crmd.client_errors import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
@@ -39,7 +40,7 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
     config = read_ha_cf(path / "ha.cf", os.uname().nodename).config
     if config is not None and config.arbiter is not None:
         text = f"the arbiter {config.arbiter.name} cannot vote until you copy the new key to it"
-        session.warning(f"{text}: scp {path / 'authkeys'} {config.arbiter.name}:/etc/ha.d/")
+        session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {config.arbiter.name}:/etc/ha.d/")
 
 
 def _rotate_remote_authority(session: ShellSession, option: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Sequence
 from getpass import getpass
@@ -146,8 +147,8 @@ def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
     for node in others:
         if node in refused:
             session.error(
-                f"{node}: {refused[node]}; to copy the files manually, run: scp -rp {directory} "
-                f"root@{node}:{directory.parent}/"
+                f"{node}: {refused[node]}; to copy the files manually, run: scp -rp {shlex.quote(str(directory))} "
+                f"root@{node}:{shlex.quote(str(directory.parent))}/"
             )
         else:
             session.out(f"{node}: has the same certificates and users as this node")
@@ -186,7 +187,9 @@ def password(session: ShellSession, arguments: list[str]) -> None:
     """Set a user's password, from a prompt or from standard input."""
     user = _user(arguments[0])
     if session.line_number:
-        raise CommandError(f"a password cannot be set from a crm script: run 'crm cluster remote password {user}'")
+        raise CommandError(
+            f"a password cannot be set from a crm script: run 'crm cluster remote password {shlex.quote(user)}'"
+        )
     secret = ask_secret(f"New password for {user}")
     if not secret:
         raise CommandError("the password must not be empty")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Callable
 from typing import Literal
@@ -110,7 +111,7 @@ def _distribute(session: ShellSession, of: Secret, value: str) -> None:
     for failure in of.write(value, _nodes(session)):
         session.error(
             f"{failure}: the resource cannot start on that node until you repeat 'crm resource secret "
-            f"{of.resource} set {of.name}'"
+            f"{of.resource} set {shlex.quote(of.name)}'"
         )
 
 
@@ -124,7 +125,7 @@ def _store(session: ShellSession, of: Secret, words: list[str]) -> None:
     if words and session.is_single and sys.stdin.isatty():
         session.warning(
             "the value was visible in the process list and is in your shell history: to be prompted "
-            f"instead, run 'crm resource secret {of.resource} set {of.name}'"
+            f"instead, run 'crm resource secret {of.resource} set {shlex.quote(of.name)}'"
         )
     if of.has_value(value) and not any(of.compare(_nodes(session)).values()):
         session.report(SecretResult("unchanged"))
@@ -172,7 +173,8 @@ def _unstash(session: ShellSession, of: Secret, _: list[str]) -> None:
 def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
         raise CommandError(
-            f"'{of.name}' is not stored as a secret: run 'crm resource param {of.resource} delete {of.name}' "
+            f"'{of.name}' is not stored as a secret: run 'crm resource param {of.resource} delete "
+            f"{shlex.quote(of.name)}' "
             "to delete it"
         )
     _remove_files(session, of, None)
@@ -192,7 +194,7 @@ def _remove_files(session: ShellSession, of: Secret, value: str | None) -> None:
     for failure in failures:
         session.warning(f"{failure}: the secret file was not removed")
     if failures:
-        way = f"fix the problem, then run 'cibsecret -C delete {of.resource} {of.name}'"
+        way = f"fix the problem, then run 'cibsecret -C delete {of.resource} {shlex.quote(of.name)}'"
         raise CommandError(f"the configuration is changed, but the value is still on some nodes: {way}")
 
 
@@ -220,7 +222,8 @@ def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
         session.out(f"{node}: {wrong or 'identical'}")
     if any(found.values()):
         raise CommandError(
-            f"the secret is not the same on all nodes: run 'crm resource secret {of.resource} set {of.name}'"
+            f"the secret is not the same on all nodes: run 'crm resource secret {of.resource} set "
+            f"{shlex.quote(of.name)}'"
         )
 
 

@@ -8,6 +8,7 @@ other commands order their steps to preserve it.
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Mapping
 from functools import partial
 
@@ -167,10 +168,15 @@ def _report_problems(
         more = [disk for disk in timeouts if disk not in written and all(disk in w.watched for w in watchers)]
         if more:
             value = ",".join([*written, *more])
-            session.info(f"to use {', '.join(more)} for fencing, run 'crm resource param {name} set devices {value}'")
+            session.info(
+                f"to use {', '.join(more)} for fencing, run 'crm resource param {name} set devices "
+                f"{shlex.quote(value)}'"
+            )
     disks = [disk for disk in timeouts if all(disk in watcher.watched for watcher in watchers)]
     if disks and not fencing:
-        session.info(f"no fence device uses the disks yet: run 'crm script run sbd devices={','.join(disks)}'")
+        session.info(
+            f"no fence device uses the disks yet: run 'crm script run sbd devices={shlex.quote(','.join(disks))}'"
+        )
     wait = longest_wait(timeouts)
     for name in [name for name in fencing if not _is_stopped(copy, name)]:
         given = _power_timeout(copy, name, POWER_TIMEOUT_S)

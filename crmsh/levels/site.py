@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 
 from cib.tree.xml import Element
@@ -53,7 +54,7 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
         if verb == "grant" and name in (known := tickets(root)) and known[name].standby:
             session.warning(
                 f"'{name}' is granted but in standby: its resources stay stopped until you run 'crm site "
-                f"ticket activate {name}'"
+                f"ticket activate {shlex.quote(name)}'"
             )
 
 

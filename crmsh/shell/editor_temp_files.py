@@ -7,6 +7,7 @@ is saved with its secrets masked. Loading it again leaves the masked values unch
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -100,4 +101,4 @@ def save_masked(text: str, secrets: tuple[str, ...]) -> str:
         if masked != data
         else ""
     )
-    return f"the text is saved in {path}: to retry, run 'crm configure load update {path}'{hidden}"
+    return f"the text is saved in {path}: to retry, run 'crm configure load update {shlex.quote(str(path))}'{hidden}"

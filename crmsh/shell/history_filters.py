@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import time
 
 from msgspec import Struct
@@ -139,7 +140,7 @@ def saved_session(session: ShellSession, arguments: list[str]) -> None:
     verb, name = arguments
     if verb == "save":
         save(name, history_of(session), session.backend)
-        session.info(f"to resume this session, run 'crm -H {name} history'")
+        session.info(f"to resume this session, run 'crm -H {shlex.quote(name)} history'")
     elif verb == "load":
         session.history = load(name)
     else:

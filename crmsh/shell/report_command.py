@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+import shlex
 import shutil
 import sys
 import tarfile
@@ -62,7 +63,10 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     if request.for_crmsh and not request.analysis:
         return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
     session.report(Files([str(made)]), str(made))
-    session.info(f"run 'crm history source {made}' to examine the report; its file {ANALYSIS} summarises the findings")
+    session.info(
+        f"run 'crm history source {shlex.quote(str(made))}' to examine the report; its file "
+        f"{ANALYSIS} summarises the findings"
+    )
 
 
 def _ignore_progress(_: str) -> None:

@@ -225,7 +225,7 @@ def _activate(call: ToolCall, name: str, *, switch: bool) -> int:
     lead = (
         "To switch to the named shadow instance" if switch else "A new shadow instance was created. To begin using it"
     )
-    _instruct(call, f"{lead}, enter the following into your shell:\n\texport CIB_shadow={name}")
+    _instruct(call, f"{lead}, enter the following into your shell:\n\texport CIB_shadow={shlex.quote(name)}")
     return exit_codes.OK
 
 

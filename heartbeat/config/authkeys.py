@@ -5,6 +5,7 @@ be rotated one node at a time. The format follows authkeys(5) of Heartbeat 3.0, 
 """
 
 import os
+import shlex
 import stat
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -77,10 +78,12 @@ def check_permissions(status: os.stat_result, path: Path, uid: int) -> tuple[Pro
     problems: list[Problem] = []
     mode = stat.S_IMODE(status.st_mode)
     if mode != 0o600:
-        expected = f"file mode 600, so that nobody else can read the secret: run 'chmod 600 {path}'"
+        expected = f"file mode 600, so that nobody else can read the secret: run 'chmod 600 {shlex.quote(str(path))}'"
         problems.append(Problem("error", path, 0, "wrong mode", f"{mode:03o}", expected))
     if status.st_uid != uid:
-        expected = f"the owner to be uid {uid}, the user that heartbeat runs as: run 'chown {uid} {path}'"
+        expected = (
+            f"the owner to be uid {uid}, the user that heartbeat runs as: run 'chown {uid} {shlex.quote(str(path))}'"
+        )
         problems.append(Problem("error", path, 0, "wrong owner", f"uid {status.st_uid}", expected))
     return tuple(problems)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import shlex
 from collections.abc import Callable
 
 from heartbeat.file_changes import NarrowPath
@@ -129,6 +130,6 @@ def _black_hole_warning(link: UdpLink, path: NarrowPath, fields: dict[str, str |
     text = (
         f"MTU problem on {link.name} between this node and {path.peer}: packets of {path.lost} bytes are "
         f"dropped, but packets of {path.passes} bytes arrive. Fix the network, or run 'ip link set "
-        f"{link.device} mtu {path.passes}' on all nodes"
+        f"{shlex.quote(link.device)} mtu {path.passes}' on all nodes"
     )
     return Note("warning", "link.narrow", text, {**fields, "lost": path.lost, "passes": path.passes})

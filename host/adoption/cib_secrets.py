@@ -6,6 +6,7 @@ its MD5 sum. Source: cibsecret(8), tested with Pacemaker 2.1.5.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping
 from hashlib import md5
 from pathlib import Path
@@ -58,7 +59,7 @@ def missing(document: Document, values: Values) -> Iterator[str]:
                 yield (
                     f"this node cannot run {resource}, because the secret parameter {name} is missing "
                     f"from {PACEMAKER_SECRETS}. After migrating all nodes, run 'crm resource secret "
-                    f"{resource} set {name}'"
+                    f"{resource} set {shlex.quote(name)}'"
                 )
 
 
@@ -71,7 +72,7 @@ def rollback_objections(values: Values) -> Iterator[Finding]:
             yield Finding(
                 f"Pacemaker cannot read the secret {name}: it must be one line of at most {_BYTES_MAX} "
                 "bytes without trailing spaces",
-                f"change the secret first: run 'crm resource secret {name.replace('/', ' set ')}'",
+                f"change the secret first: run 'crm resource secret {' set '.join(map(shlex.quote, name.split('/')))}'",
             )
 
 

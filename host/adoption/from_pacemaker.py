@@ -10,6 +10,7 @@ docs/design/shutdown.md for why this is safe.
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -143,7 +144,8 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     if not theirs.key:
         yield Finding(
             f"Corosync has no key file ({theirs.corosync.key_file}), from which the nodes must derive their shared key",
-            f"run 'corosync-keygen -k {theirs.corosync.key_file}' on this node, and copy that file to all other nodes",
+            f"run 'corosync-keygen -k {shlex.quote(str(theirs.corosync.key_file))}' on this node, and "
+            "copy that file to all other nodes",
         )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import stat
 import subprocess
@@ -119,7 +120,9 @@ def missing_secrets(document: Document, backup: Backup) -> Iterator[Finding]:
             if value == MARK and f"secrets/{resource.id}/{name}" not in saved:
                 text = f"this node has no value for the secret parameter {name} of {resource.id}"
                 yield Finding(
-                    text, f"run 'crm resource secret {resource.id} set {name}', or create the backup on another node"
+                    text,
+                    f"run 'crm resource secret {resource.id} set {shlex.quote(name)}', or create the "
+                    "backup on another node",
                 )
 
 

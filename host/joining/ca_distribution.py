@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -97,7 +98,10 @@ def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
 
 
 def _copy_advice(directory: Path, node: str) -> str:
-    return f"run 'scp -rp {directory} root@{node}:{directory.parent}/' on a member that has the certificate"
+    return (
+        f"run 'scp -rp {shlex.quote(str(directory))} root@{node}:{shlex.quote(str(directory.parent))}/' "
+        "on a member that has the certificate"
+    )
 
 
 def _others(members: Sequence[str]) -> list[str]:

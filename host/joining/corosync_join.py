@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import socket
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
@@ -71,7 +72,7 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
     if not (key := config_files.key_file(root)).is_relative_to(config_files.DIRECTORY):
         yield Finding(
             f"Corosync's key file {key} is not copied automatically",
-            f"run 'scp -p {key} root@{name}:{key}' on a member",
+            f"run 'scp -p {shlex.quote(str(key))} root@{name}:{shlex.quote(str(key))}' on a member",
             refuses=False,
         )
     if root.below("quorum.device") and not has_device:

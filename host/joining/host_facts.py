@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import shlex
 import socket
 import struct
 import time
@@ -110,7 +111,7 @@ def remote_port_conflicts(port: int, root: Path = Path("/")) -> Iterator[Finding
 
 
 def _stop(service: str) -> str:
-    return f"run 'systemctl disable --now {service}', which also stops any resources that it runs here"
+    return f"run 'systemctl disable --now {shlex.quote(service)}', which also stops any resources that it runs here"
 
 
 def _processes(root: Path) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """The lsb class: init scripts in PACEKEEPER_LSB_DIRS (a colon-separated list) or /etc/init.d."""
 
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -95,7 +96,7 @@ class Scripts:
         if found.asks and self._units.is_masked(unit):
             if action not in ("stop", "status"):
                 raise AgentNotFound(
-                    agent, f"the script cannot run while {unit} is masked. Run `systemctl unmask {unit}`"
+                    agent, f"the script cannot run while {unit} is masked. Run `systemctl unmask {shlex.quote(unit)}`"
                 )
             environment |= DESPITE_MASK
         elif hands_over and action == "status":

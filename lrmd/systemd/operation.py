@@ -7,6 +7,7 @@ state that it was waiting on. The systemd job continues until the following stop
 
 import contextlib
 import os
+import shlex
 import signal
 import sys
 import time
@@ -297,12 +298,14 @@ def _unusable(service: _Service) -> UnitVerdict | None:
             return UnitVerdict(Exit.NOT_INSTALLED, f"there is no unit {service.unit} on this node")
         case "masked":
             return UnitVerdict(
-                Exit.GENERIC, f"the unit is masked. To allow it to start, run `systemctl unmask {service.unit}`"
+                Exit.GENERIC,
+                f"the unit is masked. To allow it to start, run `systemctl unmask {shlex.quote(service.unit)}`",
             )
         case other:
             return UnitVerdict(
                 Exit.GENERIC,
-                f"systemd cannot load the unit file ({other}). For details, run `systemctl status {service.unit}`",
+                f"systemd cannot load the unit file ({other}). For details, run `systemctl status "
+                f"{shlex.quote(service.unit)}`",
             )
 
 

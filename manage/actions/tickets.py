@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from cib.requests import Request
 from cib.tree.xml import Element
 from ipc import exit_codes
@@ -60,7 +62,7 @@ def _granting(name: str) -> tuple[str, ...]:
 def _revoking(name: str) -> tuple[str, ...]:
     return (
         f"Revoking '{name}' triggers the loss-policy of each constraint that depends on it. To list them:",
-        f"  crm_ticket --ticket {name} --constraints",
-        f"To stop these resources cleanly first: crm_ticket --ticket {name} --standby",
+        f"  crm_ticket --ticket {shlex.quote(name)} --constraints",
+        f"To stop these resources cleanly first: crm_ticket --ticket {shlex.quote(name)} --standby",
         "To revoke the ticket anyway, repeat the command with --force.",
     )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from msgspec import Struct
 
 from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
@@ -73,7 +75,7 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
             remarks.append(line.strip())
             continue
         if line.split()[0] in _COMMANDS:
-            way = f"to execute a file of commands, run 'crm configure <{source}'"
+            way = f"to execute a file of commands, run 'crm configure <{shlex.quote(source)}'"
             problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object definition: {way}")
             continue
         try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from cib.tree.xml import Element
@@ -94,7 +95,10 @@ class UnitsCheck:
         else:
             yield (
                 "agent.masked",
-                (f"the unit {unit} is masked and cannot start on this node. Unmask it: run 'systemctl unmask {unit}'"),
+                (
+                    f"the unit {unit} is masked and cannot start on this node. Unmask it: run "
+                    f"'systemctl unmask {shlex.quote(unit)}'"
+                ),
             )
 
     def _check_unit(self, name: str) -> Iterator[tuple[str, str]]:
@@ -122,7 +126,7 @@ class UnitsCheck:
                     f"systemd starts {short_unit_name(unit)} automatically (through {wanted.by}), and "
                     "this resource starts a second instance of the same server. Two instances can "
                     "corrupt shared data. Stop and disable the unit: run 'systemctl disable --now "
-                    f"{wanted.unit}' on every node"
+                    f"{shlex.quote(wanted.unit)}' on every node"
                 )
                 yield "agent.enabled", text
 
@@ -132,7 +136,7 @@ class UnitsCheck:
             yield (
                 f"systemd starts {name} automatically (through {wanted.by}), so the service can run on "
                 "several nodes at once and corrupt shared data. Disable the unit: run 'systemctl "
-                f"disable {wanted.unit}' on every node"
+                f"disable {shlex.quote(wanted.unit)}' on every node"
             )
         for trigger in starters.triggers(name):
             starts = f"{trigger} can start {name} on a node where the cluster has stopped it"
@@ -140,7 +144,7 @@ class UnitsCheck:
                 if enabled != wanted:
                     yield (
                         f"{starts}, which can corrupt shared data. Stop and disable the trigger: run "
-                        f"'systemctl disable --now {enabled.unit}' on every node"
+                        f"'systemctl disable --now {shlex.quote(enabled.unit)}' on every node"
                     )
             elif trigger in starters.pulls(name) and not self._is_resource(trigger):
                 yield (

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import lzma
 import os
+import shlex
 import shutil
 import tarfile
 import time
@@ -89,7 +90,9 @@ def open_source(name: str) -> HistorySource:
     if path.is_dir():
         return HistorySource(str(path), _nodes_below(path, name))
     if not path.exists():
-        raise Failure(exit_codes.NO_SUCH, f"report {name} does not exist. To create it, run 'crm report {name}'")
+        raise Failure(
+            exit_codes.NO_SUCH, f"report {name} does not exist. To create it, run 'crm report {shlex.quote(name)}'"
+        )
     remove_abandoned(None, "crm-history-")
     directory = WorkingDirectory(None, "crm-history-")
     try:
@@ -184,7 +187,8 @@ def unpack(path: Path, into: Path) -> None:
         if head.startswith(_ZSTD):
             raise Failure(
                 exit_codes.DATA_ERROR,
-                f"{path} is compressed with zstd, which is not supported. Run 'tar xf {path}' and specify "
+                f"{path} is compressed with zstd, which is not supported. Run 'tar xf "
+                f"{shlex.quote(str(path))}' and specify "
                 "the resulting directory",
             )
         for name, length, changed_at, content in _zipped(path) if head.startswith(_ZIP) else _tarred(path, head):
