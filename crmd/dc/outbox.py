@@ -73,6 +73,12 @@ class NodesEntered(msgspec.Struct, frozen=True, tag=True):
     """
 
 
+class StartStateWritten(msgspec.Struct, frozen=True, tag=True):
+    """Identifies the CIB write that stores a node's start state. The scheduler does not wait for this write."""
+
+    node: str
+
+
 class Upkeep(msgspec.Struct, frozen=True, tag=True):
     """Identifies a housekeeping CIB write whose result no component needs. `what` is a label for debugging."""
 
@@ -81,7 +87,8 @@ class Upkeep(msgspec.Struct, frozen=True, tag=True):
 
 Purpose = (
     JoinRecorded | ResultsRecorded | ActionWritten | FencedRecorded | CleanedUp | PrivateWritten | NodesEntered | Upkeep
-)
+    | StartStateWritten
+)  # fmt: skip
 
 
 # effects
