@@ -54,7 +54,7 @@ def test_broken_view_timeout_starts_at_arrival_instead_of_processing():
     for name, news in (("n06", {"ready": False}), ("n07", {"view": None})):
         cluster.give("n00", DatagramReceived(replace(sent[name], sequence=sent[name].sequence + 1, **news), "eth0"))
     assert BOUND_TIMER not in cluster.hosts["n00"].timers
-    cluster.run(cluster.settings.search_interval_ms(23))
+    cluster.run(cluster.settings.search_interval_ms(23, is_stable=True))
 
     assert cluster.hosts["n00"].timers[BOUND_TIMER][0] == known_at + cluster.settings.deadtime_ms
 
