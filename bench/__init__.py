@@ -15,6 +15,7 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `console`, `drill`: cost of the web console and of `crm cluster drill` (Pacekeeper only)
 - `bundle_monitor`: monitor latency inside a bundle
 - `memory`: memory and CPU use of an idle node
+- `uptime`: growth of memory, descriptors and disk use over many transitions (Pacekeeper only)
 
 The comparison needs Debian's pacemaker, pacemaker-cli-utils, corosync and resource-agents packages, and is skipped
 without them. Benchmarks that use the lab need root. The results are in docs/user/performance.md.
