@@ -23,7 +23,8 @@ from lab.namespaces.node import LabError, Node
 CALM_S = 3
 """The delay that lets short-lived startup processes exit."""
 DAEMONS = re.compile(
-    r"-m (heartbeat|crmd|lrmd|pengine)\b|from (lrmd\.agent_worker) |(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)"
+    r"-m (heartbeat|crmd|lrmd|pengine|crmsh\.warm)\b|from (lrmd\.agent_worker) |/(last_words)\.py"
+    r"|(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)"
 )
 
 
