@@ -86,7 +86,7 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
         cluster.start(lab.nodes)
         cluster.settle("node1", online=nodes)
         time.sleep(QUIET_S)
-        xml = f"<resources>{''.join(_dummy(number, provider) for number in range(count))}</resources>"
+        xml = dummies(count, provider)
         before, begun = used_ms(lab.nodes.values()), boottime_ms()
         ended = _ours_started(cluster, xml) if isinstance(cluster, Ours) else _peer_started(cluster, xml, begun)
         used, took_ms = used_ms(lab.nodes.values()) - before, ended - begun
@@ -102,6 +102,11 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
     seconds_and_shares = [f"{spent / 1000:.1f}" for spent in (took_ms, used.total())]
     seconds_and_shares += [f"{spent / operations:.1f}" for spent in (took_ms, used.total())]
     return (title, *seconds_and_shares, rest)
+
+
+def dummies(count: int, provider: str) -> str:
+    """Return a resources section with `count` monitored Dummy resources."""
+    return f"<resources>{''.join(_dummy(number, provider) for number in range(count))}</resources>"
 
 
 def _dummy(number: int, provider: str) -> str:

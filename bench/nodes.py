@@ -1,10 +1,12 @@
 """Measures startup time, idle CPU use and recovery from a node loss in clusters with many members.
 
-usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--alone] [--logs DIR] [--simulated N]
+usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--resources N] [--alone] [--logs DIR]
+       python -m bench.nodes --simulated N
 
-The cluster has no resources, a keepalive of 2 s and a deadtime of 10 s. Startup is timed from the end of the last start
-command, and recovery from the DC's detection of the loss. For comparison, Corosync alone is timed until every node has
-the full membership. More than 64 nodes are started at intervals (--gap), with an initdead that waits for all.
+The cluster has a keepalive of 2 s and a deadtime of 10 s. It starts without resources, and startup is timed from the
+end of the last start command. Then the resources are added and the DC is powered off. Recovery is timed from a member's
+detection of the loss. For comparison, Corosync alone is timed until every node has the full membership. More than 64
+nodes are started at intervals (--gap), with an initdead that waits for all.
 """
 
 import argparse
@@ -20,10 +22,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench import service
-from bench.many import used_ms
+from bench.many import MONITORED, dummies, used_ms
 from bench.pacekeeper_cluster import EXAMPLE, LOG, Ours
 from bench.pacemaker_cluster import COROSYNC_LOG, TOOLS, Peer, missing, versions
 from bench.reporting import clean_up_on_sigterm, machine, print_line, table
+from cib.requests import Request
+from crmd.client import Client
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
@@ -31,7 +35,9 @@ from lab.simulator.large_cluster import DEADTIME_MS, EVENT_US, begin_and_lose_on
 
 TOGETHER_MAX = 64
 LIMIT_MS = 90_000
-START_S = 2.5
+RESOURCES_LIMIT_MS = 900_000
+"""The additional time that is allowed for starting the resources, and again for recovering them."""
+START_S = 3.0
 """The startup time that is allowed per node."""
 QUIET_S = 10.0
 """The delay before the idle measurement, which lets the daemons finish their startup work."""
@@ -39,10 +45,19 @@ HEADING = (
     "nodes",
     "s to idle",
     "idle CPU % per node",
+    "s to start resources",
     "s from detection to idle",
     "Corosync: s to full membership",
 )
 NEVER = f"over {LIMIT_MS // 1000}"
+_RUNNING = f"//node_state[@join='member']{MONITORED}"
+_KILL_NODES = """
+import contextlib, select, signal, sys
+select.select([0], [], [], int(sys.argv[1]))
+for descriptor in sys.argv[2:]:
+    with contextlib.suppress(ProcessLookupError):
+        signal.pidfd_send_signal(int(descriptor), signal.SIGKILL)
+"""
 
 
 def main() -> int:
@@ -51,6 +66,7 @@ def main() -> int:
     parser.add_argument("--nodes", default="16,32,48,64,100", help="comma-separated numbers of nodes")
     parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="seconds between starts with over 64 nodes")
     parser.add_argument("--seconds", type=int, default=10, help="duration of the idle CPU measurement")
+    parser.add_argument("--resources", type=int, default=0, help="number of resources to start")
     parser.add_argument("--alone", action="store_true", help="measure only Pacekeeper")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="save Pacekeeper's logs in DIR")
     parser.add_argument("--simulated", type=int, metavar="N", help="simulate N nodes instead of running real ones")
@@ -72,7 +88,7 @@ def main() -> int:
         for count in (int(text) for text in options.nodes.split(",")):
             names = [f"node{number:03}" for number in range(1, count + 1)]
             gap_s = options.gap if count > TOGETHER_MAX else 0.0
-            ours = _ours(names, gap_s, options.seconds, options.logs)
+            ours = _ours(names, gap_s, options.seconds, options.resources, options.logs)
             rows.append((str(count), *ours, "" if reason else _corosync(names, gap_s)))
             print_line("  " + ", ".join(rows[-1]))
     except KeyboardInterrupt:
@@ -85,34 +101,35 @@ def main() -> int:
 
 
 @contextmanager
-def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
+def _cut_in_time(lab: Lab, gap_s: float, limit_ms: int = LIMIT_MS) -> Iterator[None]:
     """Kill the nodes from a high-priority process on exit or after a time limit.
 
-    Real-time nodes can starve the whole host, including this program. The last two nodes are excluded, because the
-    benchmark may already have killed one of them.
+    Real-time nodes can starve the whole host, including this program. The nodes are signalled through descriptors,
+    because the benchmark kills one of them and its process ID may be reused.
     """
-    seconds = round(len(lab.nodes) * max(gap_s, START_S) + LIMIT_MS / 1000)
-    pids = [str(node.pid) for node in lab.nodes.values()][:-2]
-    with subprocess.Popen(
-        ["bash", "-c", f'read -t {seconds}; kill -KILL "$@"', "-", *pids], stdin=subprocess.PIPE
-    ) as it:
+    seconds = round(len(lab.nodes) * max(gap_s, START_S) + limit_ms / 1000)
+    descriptors = [os.pidfd_open(node.pid) for node in lab.nodes.values()]
+    command = [sys.executable, "-c", _KILL_NODES, str(seconds), *map(str, descriptors)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=descriptors) as it:
+        for descriptor in descriptors:
+            os.close(descriptor)
         with suppress(PermissionError):
             os.sched_setscheduler(it.pid, os.SCHED_FIFO, os.sched_param(99))
         yield
-    lab.wait_for("the nodes are off", lambda: not any(node.is_on for node in list(lab.nodes.values())[:-2]))
+    lab.wait_for("the nodes are off", lambda: not any(node.is_on for node in lab.nodes.values()))
 
 
-def _ours(names: list[str], gap_s: float, seconds: int, logs: Path | None) -> tuple[str, ...]:
+def _ours(names: list[str], gap_s: float, seconds: int, resources: int, logs: Path | None) -> tuple[str, ...]:
     with Lab.create(names) as lab:
         cluster = Ours(lab)
         times = f"logfile {LOG}\nkeepalive 2\ndeadtime {DEADTIME_MS}ms\nmcast eth0 225.0.100.1 694 1 0\n"
-        times += f"initdead {round(len(names) * gap_s) + LIMIT_MS // 1000 if gap_s else 30}\n"
+        times += f"initdead {round(len(names) * max(gap_s, START_S)) if gap_s else 30}\n"
         lab.write_cluster_files(times + "".join(f"node {name}\n" for name in names), (EXAMPLE / "authkeys").read_text())
         for name in names:
             cluster.boot(name, service.document(ids={name: name for name in names}) if name == names[0] else "")
         try:
-            with _cut_in_time(lab, gap_s):
-                return _measure(cluster, names, gap_s, seconds)
+            with _cut_in_time(lab, gap_s, 2 * _limit_ms(resources)):
+                return _measure(cluster, names, gap_s, seconds, resources)
         finally:
             for name in names if logs is not None else ():
                 assert logs is not None
@@ -121,7 +138,11 @@ def _ours(names: list[str], gap_s: float, seconds: int, logs: Path | None) -> tu
                     shutil.copy(lab[name].file(LOG), logs / f"{name}.log")
 
 
-def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tuple[str, ...]:
+def _limit_ms(resources: int) -> int:
+    return LIMIT_MS + (RESOURCES_LIMIT_MS if resources else 0)
+
+
+def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int, resources: int) -> tuple[str, ...]:
     lab = cluster.lab
     begun = _start(names, gap_s, lambda name: lab[name].start())
     idle = _idle(cluster, names, begun)
@@ -130,16 +151,24 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
     time.sleep(seconds)
     share = (used_ms(lab.nodes.values()) - before).total() / 10 / seconds / len(names)
     print_line(f"  idle after {idle - begun} ms; each idle node uses {share:.2f}% of a core")
+    added = started = boottime_ms()
+    if resources:
+        with Client.connect(lab[names[0]].directories()) as client:
+            client.apply([Request("replace", section="resources", xml=dummies(resources, "pacekeeper").encode())])
+            client.wait_idle(RESOURCES_LIMIT_MS)
+        started = _idle(cluster, names, added, resources)
+        print_line(f"  {resources} resources started in {started - added} ms")
     dc = cluster.coordinator(names[0])
-    victim = next(name for name in reversed(names) if name != dc)
+    survivors = [name for name in names if name != dc]
     cut = boottime_ms()
-    lab[victim].kill()
+    lab[dc].kill()
     time.sleep(DEADTIME_MS / 2000)
-    decided = _idle(cluster, [name for name in names if name != victim], cut)
-    lost = cluster.lost_at(dc, cut)
+    recovered = _idle(cluster, survivors, cut, resources)
+    lost = cluster.lost_at(survivors[0], cut)
     if lost is None:
-        raise LabError(f"{dc} did not log the loss of {victim}")
-    return f"{(idle - begun) / 1000:.1f}", f"{share:.2f}", f"{(decided - lost) / 1000:.2f}"
+        raise LabError(f"{survivors[0]} did not log the loss of {dc}")
+    to_idle, to_start, to_recover = (f"{ms / 1000:.1f}" for ms in (idle - begun, started - added, recovered - lost))
+    return to_idle, f"{share:.2f}", to_start, to_recover
 
 
 def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> int:
@@ -156,14 +185,16 @@ def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> in
     return boottime_ms()
 
 
-def _idle(cluster: Ours, names: list[str], since: int) -> int:
-    """Wait until the first node reports an idle cluster with all of `names`, and return that time."""
-    while boottime_ms() < since + LIMIT_MS:
-        state = cluster.state(names[0])
+def _idle(cluster: Ours, names: list[str], since: int, resources: int = 0) -> int:
+    """Wait until the cluster is idle, has the members `names` and runs the resources. Return that time."""
+    while boottime_ms() < since + _limit_ms(resources):
+        state, now = cluster.state(names[0]), boottime_ms()
         if state is not None and state.idle and len(state.members) == len(names):
-            return boottime_ms()
+            with Client.connect(cluster.lab[names[0]].directories()) as client:
+                if not resources or client.query(_RUNNING).count(b"<lrm_rsc_op ") == resources:
+                    return now
         time.sleep(0.1)
-    raise LabError(f"{len(names)} nodes are not idle after {LIMIT_MS // 1000} s: {state}")
+    raise LabError(f"{len(names)} nodes are not idle after {_limit_ms(resources) // 1000} s: {state}")
 
 
 def _corosync(names: list[str], gap_s: float) -> str:
