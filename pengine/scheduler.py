@@ -25,6 +25,7 @@ from pengine.incremental.resources_in_desired_state import mark_settled, may_ski
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
+from pengine.placement.non_preemption import recheck_vacated_nodes, reserve_occupied_nodes
 from pengine.placement.surplus_clone_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
 from pengine.status.cluster import read_cluster
@@ -133,7 +134,9 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     add_anticolocation_orderings(cluster)
     check_configuration_changes(cluster)
     _note_missing_fencing(cluster)
+    reserved = reserve_occupied_nodes(cluster)
     assign_resources(cluster)
+    recheck_vacated_nodes(cluster, reserved)
     if any(resource.kind == BUNDLE for resource in cluster.resources):
         check_configuration_changes(cluster, floating=True)
     schedule_probes(cluster)

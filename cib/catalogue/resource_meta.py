@@ -47,6 +47,14 @@ RESOURCE_META = (
         words=("stop_start", "stop_only", "block", "stop_unexpected"),
     ),
     Setting(
+        "preempt",
+        "boolean",
+        "true",
+        "Allows the resource to displace active resources that have a -INFINITY colocation with it",
+        "If false, whichever resource is active on a node keeps that node. This Pacekeeper extension applies to "
+        "colocations between primitives or groups, without roles or a node attribute.",
+    ),
+    Setting(
         "priority",
         "score",
         "0",

@@ -182,6 +182,11 @@ RESOURCES = (
         ),
         {None: "start a n2, start b n2, stop a n1", "false": ""},
     ),
+    Effect(
+        "resource", "preempt",
+        done(f"{NODES}; {A} meta {{}}; {B}; {PREFERS}; colocation c -INFINITY b a; history n1 b start 0"),
+        {None: "start a n1, start b n2, stop b n1", "false": "start a n2"},
+    ),
     Effect("resource", "is-managed", done(f"{NODES}; {A} meta {{}}"), {None: ON_N1, "false": ""}),
     Effect(
         "resource", "multiple-active",
