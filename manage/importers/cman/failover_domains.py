@@ -76,6 +76,9 @@ class Domains:
             {n: ranks[p] for n, p in priorities.items()}, tag.flag("restricted"), not tag.flag("nofailback")
         )
         self._builder.note(Verdict.SAME, tag.place, f"domain {tag.needed('name')}: {_describe(domain)}")
+        if domain.causes_failback(len(self._nodes)):
+            text = "a service fails back whenever a preferred node can run it, not only when that node joins"
+            self._builder.note(Verdict.DIFFERS, tag.place, text)
         return domain
 
 

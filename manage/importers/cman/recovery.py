@@ -137,9 +137,11 @@ def operations_of(
         more[recovery.stops_after] += " on-fail=stop"
     is_hard = resource.service.tag.flag("hardrecovery")
     if resource.tag.flag("self_fence"):
-        builder.note(Verdict.SAME, resource.tag.place, "self_fence: the node is fenced if a stop fails")
+        builder.note(Verdict.SAME, resource.tag.place, "self_fence: a failed stop causes fencing, if that is enabled")
     elif is_hard:
-        builder.note(Verdict.SAME, resource.service.tag.place, "hardrecovery: the node is fenced if a stop fails")
+        builder.note(
+            Verdict.SAME, resource.service.tag.place, "hardrecovery: a failed stop causes fencing, if that is enabled"
+        )
     else:
         more["stop"] = " on-fail=block"
         text = (

@@ -346,6 +346,7 @@ def _write(service: _Service, clones: _Clones, node_count: int, builder: Proposa
     for head, its in units.items():
         recovery = recovery_of(head, root, service.domain.causes_failback(node_count), builder)
         values = {"resource-stickiness": str(STICKINESS), **recovery.meta, "allow-migrate": "true" * is_guest}
+        values["preempt"] = "false" * (head is root and root.tag.flag("exclusive"))
         meta = pairs("meta", values | {"target-role": "Stopped" * (service.is_stopped and head is root)})
         builder.lines += [_primitive(member, recovery, builder, meta=meta * is_guest) for member in its]
         if not is_guest:
@@ -427,13 +428,18 @@ def _exclude(services: list[_Service], builder: ProposalBuilder) -> None:
         )
         raise exclusive[0].root.tag.error(text)
     others = {service.id: service for service in services}
-    for service in reversed(exclusive):
+    for service in exclusive:
         del others[service.id]
         builder.lines += [
-            f"colocation {builder.new_id(service.id, 'without', o)} -inf: {service.id} {o}" for o in others
+            f"colocation {builder.new_id(service.id, 'without', o)} -inf: {o} {service.id}" for o in others
         ]
         text = (
-            "an exclusive service runs alone on its node, but is displaced if another service has no other "
-            "node available"
+            "an exclusive service runs alone on its node. It does not displace other services and is not displaced "
+            "by them, so a service without a free node stays stopped"
+        )
+        builder.note(Verdict.SAME, service.root.tag.place, text)
+        text = (
+            "when several services need a node at once, exclusive services are placed first. A manual move cannot "
+            "override exclusivity"
         )
         builder.note(Verdict.DIFFERS, service.root.tag.place, text)

@@ -11,7 +11,7 @@ import pytest
 
 from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
-from manage.configuration.predicted_actions import destinations_of
+from manage.configuration.predicted_actions import destinations_of, steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.apply import apply_proposal
 from manage.importers.format_detection import propose
@@ -198,6 +198,70 @@ def test_exclusive_dependent_and_disabled_services(playing):
     started = {line.split()[1]: line.split()[3] for line in done}
     assert started.keys() == {"script-a", "script-b"}
     assert started["script-a"] != started["script-b"]
+
+
+def ranked_services(orders, exclusive, flags):
+    """Return an `<rm>` body in which each service has its own ordered domain and two resources."""
+    domains = (
+        domain(f'ordered="1" {flags[name]}', **{node: at for at, node in enumerate(order, 1)}).replace(
+            '"D"', f'"{name}"'
+        )
+        for name, order in orders.items()
+    )
+    services = (
+        service(script(name) + script(f"{name}2"), f'domain="{name}" exclusive="{int(name in exclusive)}"', name)
+        for name in orders
+    )
+    return "".join([*domains, *services])
+
+
+def test_exclusive_service_gets_a_node_at_a_cold_start(playing):
+    services = service(script("a"), name="a") + service(script("b"), name="b") + service(script("db"), 'exclusive="1"')
+    (done,) = playing(conf(services), "-d n3")
+    assert sorted(done) == ["Start script-a ( n2 )", "Start script-b ( n2 )", "Start script-db ( n1 )"]
+
+
+def rgmanager_placement(places, online, orders, exclusive, flags):
+    """Return where the services run once each has taken its best node that exclusivity allows."""
+    places = {name: node for name, node in places.items() if node in online}
+    before = None
+    while places != before:
+        before = dict(places)
+        for name in sorted(orders, key=lambda name: name not in exclusive):
+            taken = {
+                node
+                for other, node in (*before.items(), *places.items())
+                if other != name and {name, other} & exclusive
+            }
+            free = [node for node in orders[name] if node in online - taken]
+            if free and not (name in places and "nofailback" in flags[name]):
+                places[name] = free[0]
+    return places
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+def test_exclusive_services_follow_rgmanager_through_node_losses(tmp_path, capsys, monkeypatch, seed):
+    chance, nodes = random.Random(seed), (*NODES, "n4")
+    orders = {name: chance.sample(nodes, chance.choice((1, 2, 4, 4))) for name in "abcd"}
+    flags = {
+        name: 'restricted="1" ' * (len(order) < 4) + chance.choice(("", 'nofailback="1"'))
+        for name, order in orders.items()
+    }
+    rules = orders, set(chance.sample("abcd", chance.randint(1, 3))), flags
+    lab = new_lab(tmp_path, capsys, monkeypatch)
+    lab.path.write_text(to_line(Imported(conf(ranked_services(*rules), nodes=nodes), cib(nodes)).copy.cib))
+    online, expected, graph = set(nodes), {}, tmp_path / "graph"
+    for node in chance.choices(nodes, k=8):
+        online ^= {node}
+        assert not run(lab.path, f"node {'online' if node in online else 'standby'} {node}", force=True).failed
+        for _ in range(10):
+            assert lab.run("-S", "-O", str(lab.path), "-G", str(graph)).code == 0
+            if "recheck-by" not in graph.read_text():
+                break
+        expected = rgmanager_placement(expected, online, *rules)
+        assert not steps_of(lab.path.read_bytes())
+        assert {name: at for name in orders for at in destinations_of(lab.path.read_bytes(), name)} == expected
 
 
 def test_virtual_machine_migrates_live(playing):
