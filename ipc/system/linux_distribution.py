@@ -22,6 +22,13 @@ class Family(NamedTuple):
     """The directory for the environment files of daemons."""
     corosync_log: str
     """Corosync's log file, in the directory that its package creates."""
+    init_scripts: tuple[str, ...]
+    """The directories to search for init scripts. New scripts belong in the last one."""
+    packaged_units: tuple[str, ...]
+    """The directories in which packages install systemd units. One may be a link to another."""
+    apache_unit: str = "apache2"
+    has_drbd_9: bool = False
+    """Whether the distribution ships DRBD 9, and omits the fencing handlers of DRBD 8.4."""
 
     def install(self, *needed: str) -> str:
         """Return the shell command that installs the given packages, using this family's names for them."""
@@ -33,14 +40,46 @@ class Family(NamedTuple):
         return others.get(self.name, others.get(self.base, needed))
 
 
-DEBIAN = Family("Debian", "Debian", "apt-get", "/etc/default", "/var/log/corosync/corosync.log")
+DEBIAN = Family(
+    "Debian",
+    "Debian",
+    installer="apt-get",
+    settings="/etc/default",
+    corosync_log="/var/log/corosync/corosync.log",
+    init_scripts=("/etc/init.d",),
+    packaged_units=("/lib/systemd/system",),
+)
 UBUNTU = DEBIAN._replace(name="Ubuntu")
-FEDORA = Family("Fedora", "Fedora", "dnf", "/etc/sysconfig", "/var/log/cluster/corosync.log")
+FEDORA = Family(
+    "Fedora",
+    "Fedora",
+    installer="dnf",
+    settings="/etc/sysconfig",
+    corosync_log="/var/log/cluster/corosync.log",
+    init_scripts=("/etc/init.d", "/etc/rc.d/init.d"),  # The first is a link from the optional package chkconfig.
+    packaged_units=("/lib/systemd/system", "/usr/lib/systemd/system"),
+    apache_unit="httpd",
+)
 RHEL = FEDORA._replace(name="RHEL")
-SUSE = Family("SUSE", "SUSE", "zypper", "/etc/sysconfig", "/var/log/cluster/corosync.log")
+SUSE = Family(
+    "SUSE",
+    "SUSE",
+    installer="zypper",
+    settings="/etc/sysconfig",
+    corosync_log="/var/log/cluster/corosync.log",
+    init_scripts=("/etc/init.d",),
+    packaged_units=FEDORA.packaged_units,
+    has_drbd_9=True,
+)
 FAMILIES = (DEBIAN, UBUNTU, FEDORA, RHEL, SUSE)
 SETTINGS_DIRECTORIES = tuple(dict.fromkeys(each.settings for each in FAMILIES))
 """The directories for environment files in all families."""
+INIT_DIRECTORIES = tuple(dict.fromkeys(path for each in FAMILIES for path in each.init_scripts))
+"""The directories for init scripts in all families."""
+
+# These locations also vary by release or architecture, so callers use all of them, or the one that exists.
+PACEMAKER_DAEMON_DIRECTORIES = ("/usr/lib/pacemaker", "/usr/libexec/pacemaker")
+STONITH_PLUGIN_DIRECTORIES = ("/usr/lib64/stonith/plugins", "/usr/lib/stonith/plugins")
 
 _ALL_AGENTS = "resource-agents-base resource-agents-extra"
 _ALL_DEVICES = "fence-agents-base fence-agents-extra"
