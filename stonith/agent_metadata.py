@@ -42,7 +42,7 @@ class FenceAgentMetadata(msgspec.Struct, frozen=True):
 
 ASSUMED = FenceAgentMetadata(actions=("off", "reboot", "metadata"), parameters=("port",))
 """The metadata assumed if an agent's own cannot be read. It allows only off and reboot, since `on` may be unfencing."""
-_UNFENCING = ("automatic", "required", "on_target")
+_UNFENCING = ("automatic", "required")
 
 
 def parse_metadata(text: str) -> FenceAgentMetadata:

@@ -56,11 +56,11 @@ def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) 
 
     All unfencing devices are included regardless of the topology, because each controls different disks or ports.
     """
-    return tuple(
-        DeviceStep(device, "on")
-        for device in usable
-        if device.provides == "unfencing" or metadata[device.agent].on_is_unfencing
-    )
+    return tuple(DeviceStep(device, "on") for device in usable if _unfences(device, metadata))
+
+
+def _unfences(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
+    return device.provides == "unfencing" or metadata[device.agent].on_is_unfencing
 
 
 def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
@@ -87,9 +87,10 @@ def _powers_on_again(device: Device, metadata: Mapping[str, FenceAgentMetadata])
     """Return whether a reboot should run this fence device's `on` action after `off`.
 
     The result is False if reboot is configured as `off`, or if the agent cannot reboot. It is also False if `on` means
-    unfencing, because that would restore the target's disk access while its resources start elsewhere.
+    unfencing, because that would restore the target's disk access while its resources start elsewhere. An `on` that
+    must run on the target cannot run at all, because the target is down.
     """
     known = metadata[device.agent]
-    if known.on_is_unfencing or device.command("reboot").lower() in MEANS_OFF:
+    if _unfences(device, metadata) or known.on_target or device.command("reboot").lower() in MEANS_OFF:
         return False
     return known.supports("on") and _can_reboot(device, metadata)

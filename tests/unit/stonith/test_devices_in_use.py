@@ -169,3 +169,13 @@ def test_delegate_applies_the_same_fencing_delay() -> None:
     helper.give(PeerSaid("n1", request))
     assert not helper.runs()
     assert SetTimer("fence:delay:1", Milliseconds(helper.now + 20_000)) in helper.out
+
+
+def test_on_target_alone_does_not_make_a_device_mandatory_for_unfencing() -> None:
+    bench = Bench()
+    metadata = METADATA.replace('name="on"', 'name="on" on_target="1"')
+    bench.configure(static("broken", "n1", pcmk_on_retries="1"), static("spare", "n1"), metadata=metadata)
+    bench.ask("on", "n1")
+    bench.answer(1)
+    bench.answer(0)
+    assert [(done.ok, done.device) for done in bench.done()] == [(True, "spare")]

@@ -64,3 +64,14 @@ def test_device_with_an_unknown_agent_stays_off() -> None:
 )  # fmt: skip
 def test_flags_of_the_on_action_are_parsed(flag: str, expected: bool) -> None:
     assert described(f'<action name="on" {flag}/><action name="off"/>').on_is_unfencing is expected
+
+
+def test_on_target_action_is_not_part_of_a_reboot() -> None:
+    on_target = described(POWER.replace('automatic="0"', 'on_target="1"'))
+    assert reboot(("a", on_target, {}), ("b", described(POWER), {})) == "off:a off:b on:b"
+
+
+def test_device_that_provides_unfencing_stays_off_whatever_its_agent_declares() -> None:
+    devices = [Device(name, "fence_port", {}, provides="unfencing") for name in "ab"]
+    (steps,) = alternatives("reboot", devices, [TopologyLevel("n2", 1, ("a", "b"))], {"fence_port": described(POWER)})
+    assert [step.action for step in steps] == ["off", "off"]
