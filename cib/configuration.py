@@ -410,7 +410,8 @@ def fencing_topology(document: Document) -> tuple[FencingLevel, ...]:
     """Return the fencing levels in document order.
 
     A level with an invalid index is kept and given the highest index. If the level were dropped, the success of just
-    one of its devices would count as successful fencing.
+    one of its devices would count as successful fencing. For the same reason, and as in Pacemaker, elements with the
+    same target and index form one level.
     """
     section = document.section("fencing-topology")
     levels: list[FencingLevel] = []
@@ -429,4 +430,11 @@ def fencing_topology(document: Document) -> tuple[FencingLevel, ...]:
                 target_value=element.get("target-value", ""),
             )
         )
-    return tuple(levels)
+    merged: dict[FencingLevel, list[FencingLevel]] = {}
+    for level in levels:
+        key = msgspec.structs.replace(level, id="", devices=(), target=level.target.lower())
+        merged.setdefault(key, []).append(level)
+    return tuple(
+        msgspec.structs.replace(parts[0], devices=tuple(dict.fromkeys(name for part in parts for name in part.devices)))
+        for parts in merged.values()
+    )

@@ -116,3 +116,10 @@ def test_outdated_test_failure_is_ignored_once_the_node_has_a_device(change):
     assert last_test(backend_of(cluster)).out_of_reach == ["n3"]
     assert not crm(cluster, f"configure {change}", force=True).failed
     assert last_test(backend_of(cluster)).out_of_reach == []
+
+
+def test_levels_with_the_same_target_and_index_need_all_their_devices(admin):
+    levels = "".join(f'<fencing-level id="l-{name}" target="n3" index="1" devices="{name}"/>' for name in ("fence", "b"))
+    cluster = cluster_with(ENABLED, DEVICE, f"xml <fencing-topology>{levels}</fencing-topology>")
+    assert admin(cluster, "--fence n3")[0]
+    assert not cluster.fence_log
