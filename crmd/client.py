@@ -246,9 +246,15 @@ class Client:
             # During an upgrade the controller may be older than the tools, and then keeps all attributes in the CIB.
             return PrivateValues(0, ())
 
-    def fence(self, target: str, action: Literal["off", "on", "reboot"] = "reboot", timeout_ms: int = 60_000) -> Done:
+    def fence(
+        self,
+        target: str,
+        action: Literal["off", "on", "reboot"] = "reboot",
+        timeout_ms: int = 60_000,
+        skip_delays: bool = False,
+    ) -> Done:
         """Fence a node and wait for confirmation. `timeout_ms` applies to each action on each device."""
-        return self._ask(lambda n: Fence(n, target, action, timeout_ms), Done, timeout_ms * 5)
+        return self._ask(lambda n: Fence(n, target, action, timeout_ms, skip_delays), Done, timeout_ms * 5)
 
     def confirm_fenced(self, target: str) -> Done:
         """Record the administrator's confirmation that a node is down, without fencing it."""
@@ -360,7 +366,7 @@ def event_of(reply: ClientReply) -> WatchEvent | None:
 
 def _expect(reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
     if isinstance(reply, Failed):
-        raise ClientError(reply.rc, reply.text, reply.details)
+        raise ClientError(reply.rc, reply.text, reply.details, reply.cause)
     if not isinstance(reply, kind):
         raise ClientError(
             exit_codes.PROTOCOL,

@@ -6,11 +6,13 @@ from ipc import exit_codes
 class ClientError(Exception):
     """A request was rejected or failed. `rc` is the exit code that the calling tool should use."""
 
-    def __init__(self, rc: int, text: str, details: tuple[str, ...] = ()) -> None:
+    def __init__(self, rc: int, text: str, details: tuple[str, ...] = (), cause: str = "") -> None:
         super().__init__(text)
         self.rc = rc
         self.text = text
         self.details = details
+        self.cause = cause
+        """See `crmd.messages.Failed.cause`."""
 
 
 class NotConnected(ClientError):

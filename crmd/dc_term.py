@@ -277,7 +277,7 @@ class DcTerm:
         if effect.confirmed:
             self._member.local_fencer.confirm(asked, effect.target, now)
             return
-        self._member.local_fencer.request(asked, effect.target, effect.action, effect.timeout_ms, 0, now)
+        self._member.local_fencer.request(asked, effect.target, effect.action, effect.timeout_ms, effect.delay_ms, now)
         for name in self._member.local_fencer.resets:
             if name.lower() == effect.target.lower():
                 dc.register.reset_by_tool(name, now)

@@ -156,6 +156,8 @@ class Fence(msgspec.Struct, frozen=True, tag=True):
     target: str
     action: Literal["off", "on", "reboot"]
     timeout_ms: int = 60_000
+    skip_delays: bool = False
+    """Whether to ignore the devices' fencing delays. Older releases still apply them."""
 
 
 class ConfirmFenced(msgspec.Struct, frozen=True, tag=True):
@@ -453,6 +455,8 @@ class Failed(msgspec.Struct, frozen=True, tag=True):
     rc: int
     text: str
     details: tuple[str, ...] = ()
+    cause: str = ""
+    """Why a `Fence` failed (`FencingDone.cause`). `rc` cannot express this, because clients take 105 for a lost DC."""
 
 
 class PrivateValues(msgspec.Struct, frozen=True, tag=True):

@@ -74,7 +74,7 @@ class FenceRequested(msgspec.Struct, frozen=True, tag=True):
     client: str
     wall: WallSeconds
     delay_ms: int = 0
-    """A delay in addition to the devices' own (priority-fencing-delay)."""
+    """A delay in addition to the devices' own (priority-fencing-delay), or `SKIP_DELAYS`."""
     head_start_ms: int = 0
     """A delay that lets the target win a fence race between two nodes.
 
@@ -95,6 +95,8 @@ class AgentRan(msgspec.Struct, frozen=True, tag=True):
     output: str
     errors: str
     wall: WallSeconds
+    cause: str = ""
+    """`NO_DEVICE` if the agent is not installed, or `TIMED_OUT`."""
 
 
 class ExecutorLost(msgspec.Struct, frozen=True, tag=True):
@@ -175,6 +177,8 @@ class FencingDone(msgspec.Struct, frozen=True, tag=True):
     reason: str
     life: int = 0
     """The fenced generation: the latest one known when the last mandatory device started. Later ones may be running."""
+    cause: str = ""
+    """`NO_DEVICE` or `TIMED_OUT`. Empty for a success or any other failure."""
 
 
 class SendFencer(msgspec.Struct, frozen=True, tag=True):

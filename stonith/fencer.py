@@ -46,6 +46,8 @@ from stonith.history import FencingHistory
 from stonith.messages import (
     CLUSTER,
     MANUAL,
+    SKIP_DELAYS,
+    TIMED_OUT,
     WATCHDOG,
     FenceRecord,
     FencingState,
@@ -249,7 +251,7 @@ class Fencer:
                 elif event.message.ok:
                     self._finish(job, ok=True, device=event.message.device, by=event.sender, reason="")
                 else:
-                    self._forward_failed(job, f"on {event.sender}: {event.message.reason}")
+                    self._forward_failed(job, f"on {event.sender}: {event.message.reason}", event.message.cause)
             case ResetYourself(incarnation):
                 if incarnation == self._generations.get(self._node):
                     reason = f"{event.sender} asked this node to reset itself, because no device can fence this node"
@@ -376,7 +378,7 @@ class Fencer:
                 is_up=self._is_member(job.target),
             )
         except UnreadableLevel as error:
-            job.problems.append(str(error))
+            job.record_failure(str(error))
         else:
             if not job.plan and self._device_registry.devices:
                 what = "switch on" if job.action == "on" else "fence"
@@ -392,7 +394,9 @@ class Fencer:
 
     def _device_delay_ms(self, job: FencingJob) -> int:
         """Return the fencing delay of the first device in the level or device sequence that the job will try next."""
-        return job.plan[0][0].device.delay_ms(job.target, self._chance) if job.plan and job.action != "on" else 0
+        if not job.plan or job.action == "on" or job.delay_ms == SKIP_DELAYS:
+            return 0
+        return job.plan[0][0].device.delay_ms(job.target, self._chance)
 
     def _continue_after(self, job: FencingJob, delay_ms: int) -> None:
         if delay_ms > 0:
@@ -455,7 +459,7 @@ class Fencer:
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
         self._record_executor(job, self._node, step.device.id)
 
-    def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str) -> None:
+    def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str, cause: str) -> None:
         text = f"{run.action} by {run.device.id}: {problem}"
         tries, again = attempt.tries, attempt.failed(run.took_ms(self._now))
         self._note(
@@ -465,7 +469,7 @@ class Fencer:
         if again or attempt.skip():
             self._act(job, attempt)
         else:
-            job.problems.append(text)
+            job.record_failure(text, cause)
             self._continue_after(job, self._device_delay_ms(job))
 
     def _forward(self, job: FencingJob) -> None:
@@ -494,7 +498,7 @@ class Fencer:
         # Reply to forwarded requests first, so that two members never wait for each other.
         for waiter in [waiter for waiter in job.waiters if isinstance(waiter, RemoteWaiter)]:
             job.waiters.remove(waiter)
-            self._answer(waiter, job.target, job.action, False, "", "; ".join(job.problems))
+            self._answer(waiter, job.target, job.action, False, "", "; ".join(job.problems), cause=job.cause)
         job.stage = JobStage.FORWARDED
         self._begin(job)
         job.asked.append(others[0])
@@ -523,7 +527,7 @@ class Fencer:
             else:
                 self._begin_watchdog_fencing(job, promise)
                 return
-        self._finish(job, ok=False, device="", by=self._node, reason="; ".join(job.problems))
+        self._finish(job, ok=False, device="", by=self._node, reason="; ".join(job.problems), cause=job.cause)
 
     def _begin_watchdog_fencing(self, job: FencingJob, promise: WatchdogPromise) -> None:
         job.stage = JobStage.OWN_RESET
@@ -578,14 +582,14 @@ class Fencer:
     def _forward_request(self, job: FencingJob) -> ForwardRequest:
         record = job.record
         client = "tool" if job.by_people and record.client == CLUSTER else record.client
-        delay_ms = job.delay_ms if job.attempt is None else 0
+        delay_ms = job.delay_ms if job.attempt is None or job.delay_ms == SKIP_DELAYS else 0
         return ForwardRequest(
             record.key, job.target, job.action, job.timeout_ms, client, job.life, delay_ms, record.why
         )
 
-    def _forward_failed(self, job: FencingJob, problem: str) -> None:
+    def _forward_failed(self, job: FencingJob, problem: str, cause: str = "") -> None:
         self._out.append(CancelTimer(job.forward_timer))
-        job.problems.append(problem)
+        job.record_failure(problem, cause)
         self._forward(job)
 
     # Agent results
@@ -598,7 +602,7 @@ class Fencer:
             # reply, and the node may have returned since.
             self._note("warning", "fence.late", "ignoring a fence agent's result that came too late")
             return
-        self._settle(run, event.exit_code, event.output, event.errors)
+        self._settle(run, event.exit_code, event.output, event.errors, event.cause)
 
     def _executor_lost(self) -> None:
         for number in self._runs.started():
@@ -623,9 +627,9 @@ class Fencer:
         run, effects = self._runs.expire(number)
         self._out += effects
         if run is not None:
-            self._settle(run, None, "", "the executor did not answer in time")
+            self._settle(run, None, "", "the executor did not answer in time", TIMED_OUT)
 
-    def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> None:
+    def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str, cause: str = "") -> None:
         """Pass the result of an agent run to the jobs that are waiting for it."""
         if run.purpose == "metadata":
             self._on_metadata(run, exit_code, output)
@@ -641,7 +645,7 @@ class Fencer:
         if run.purpose == "query":
             assert job.inquiry is not None
             if problem := job.inquiry.answered(run, exit_code, output, errors):
-                job.problems.append(problem)
+                job.record_failure(problem, cause)
             self._inquire(job, job.inquiry)
             return
         assert job.attempt is not None
@@ -649,7 +653,7 @@ class Fencer:
             job.attempt.succeeded()
             self._act(job, job.attempt)
         else:
-            self._step_failed(job, job.attempt, run, describe_end(exit_code, errors or output))
+            self._step_failed(job, job.attempt, run, describe_end(exit_code, errors or output), cause)
 
     def _on_metadata(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
         device = run.device
@@ -677,7 +681,7 @@ class Fencer:
             self._out += self._runs.kill(job.number)
             self._next_alternative(job)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
-            self._forward_failed(job, f"{job.asked[-1]} did not answer in time")
+            self._forward_failed(job, f"{job.asked[-1]} did not answer in time", TIMED_OUT)
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):
             self._finish(job, ok=False, device="", by=self._node, reason="the node did not reset itself when requested")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET:
@@ -715,7 +719,9 @@ class Fencer:
         )  # fmt: skip
         self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", incarnation))
 
-    def _finish(self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str, needless: bool = False) -> None:
+    def _finish(
+        self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str, needless: bool = False, cause: str = ""
+    ) -> None:
         """Complete a job and reply to all its requesters. `needless` means that fencing is no longer required."""
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
@@ -738,7 +744,7 @@ class Fencer:
             what = f"Fencing of {job.target} was cancelled: {reason}"
         self._note(level, "fence.done", what, target=job.target, action=job.action, device=device, by=by)
         for waiter in job.waiters:
-            self._answer(waiter, job.target, job.action, ok, device, reason, by, job.life)
+            self._answer(waiter, job.target, job.action, ok, device, reason, by, job.life, cause)
         if ok and job.action != "on" and not job.local:
             # Report the result locally too, because the requester may be down. It may even be the target.
             self._out.append(FencingDone(0, job.target, job.action, True, device, by, "", job.life))
@@ -766,12 +772,13 @@ class Fencer:
         reason: str,
         by: str = "",
         life: int = 0,
+        cause: str = "",
     ) -> None:
         match waiter:
             case LocalWaiter(request):
-                self._out.append(FencingDone(request, target, action, ok, device, by, reason, life))
+                self._out.append(FencingDone(request, target, action, ok, device, by, reason, life, cause))
             case RemoteWaiter(sender, key):
-                result = self._answered[waiter] = ForwardResult(key, ok, device, reason)
+                result = self._answered[waiter] = ForwardResult(key, ok, device, reason, cause)
                 if len(self._answered) > MAX_ANSWERED:
                     del self._answered[next(iter(self._answered))]
                 self._out.append(SendFencer((sender,), result))

@@ -9,7 +9,7 @@ from stonith.device import FenceAction
 from stonith.device_search import DeviceSearch
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_plan import Alternative
-from stonith.messages import FenceRecord
+from stonith.messages import NO_DEVICE, FenceRecord
 
 
 class JobStage(Enum):
@@ -82,6 +82,14 @@ class FencingJob:
     """Whether the devices or levels have changed since the job was planned."""
     problems: list[str] = field(default_factory=list)
     """The errors of the failed attempts, which together form the failure reason."""
+    cause: str = NO_DEVICE
+    """The cause to report if no attempt succeeds; see `FencingDone.cause`."""
+
+    def record_failure(self, problem: str, cause: str = "") -> None:
+        """Record a failed attempt. A missing device does not hide the failure of a device that was tried earlier."""
+        self.problems.append(problem)
+        if cause != NO_DEVICE:
+            self.cause = cause
 
     def restart(self) -> None:
         """Reset the job after a configuration change, so that all devices and members are tried again."""

@@ -13,6 +13,12 @@ WATCHDOG = "watchdog"
 """The device and executor name in a record of watchdog fencing."""
 MANUAL = "manual"
 """The device name in a record of a manual confirmation."""
+NO_DEVICE = "no-device"
+"""The cause of a failure if no device can reach the target, or if the devices' agents are not installed."""
+TIMED_OUT = "timeout"
+"""The cause of a failure if the last device or member that was tried did not answer in time."""
+SKIP_DELAYS = -1
+"""The `delay_ms` of a request that also disables the devices' own delays. Older releases still apply those."""
 
 
 class FencingState(StrEnum):
@@ -136,7 +142,7 @@ class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
     life: int = 0
     """The target's last generation known to the sender."""
     delay_ms: int = 0
-    """The priority-fencing-delay, if the sender has not already waited for it."""
+    """The priority-fencing-delay, if the sender has not already waited for it, or `SKIP_DELAYS`."""
     why: str = ""
     """The cluster's reason for fencing."""
 
@@ -148,6 +154,8 @@ class ForwardResult(msgspec.Struct, frozen=True, tag=True):
     ok: bool
     device: str
     reason: str
+    cause: str = ""
+    """See `FencingDone.cause`."""
 
 
 class ResetYourself(msgspec.Struct, frozen=True, tag=True):

@@ -37,6 +37,7 @@ from lrmd.messages import OrderStamp
 from pengine.graph import MAY_ARRIVE_FROM
 from stonith.device import FenceAction
 from stonith.events import FencingDone
+from stonith.messages import SKIP_DELAYS
 
 CLEANUP = "cleanup."
 """The key prefix of cleanup requests to executors, which belong to no transition."""
@@ -110,7 +111,8 @@ class DcClients:
             case CleanupResource():
                 self._clean_up(origin, message, request, now)
             case Fence():
-                self._fence(origin, message, request.target, request.action, request.timeout_ms)
+                delay_ms = SKIP_DELAYS if request.skip_delays else 0
+                self._fence(origin, message, request.target, request.action, request.timeout_ms, delay_ms=delay_ms)
             case ConfirmFenced():
                 self._fence(origin, message, request.target, "off", 0, confirmed=True)
             case ChangeFiles():
@@ -131,8 +133,11 @@ class DcClients:
         timeout_ms: int,
         *,
         confirmed: bool = False,
+        delay_ms: int = 0,
     ) -> None:
-        self._outbox.put(FenceForTool(origin, message.number, target, action, timeout_ms, confirmed, message.asker))
+        self._outbox.put(
+            FenceForTool(origin, message.number, target, action, timeout_ms, confirmed, message.asker, delay_ms)
+        )
 
     def _answer(self, origin: str, number: int, reply: Done | Failed | ClusterState) -> None:
         self._outbox.send(origin, ForwardAnswer(number, reply))
@@ -302,7 +307,7 @@ def fencing_reply(done: FencingDone) -> Done | Failed:
     """Return the reply to a client's fencing request."""
     if done.ok:
         return Done(0, f"{done.target} was fenced ({done.action}) by {done.device}")
-    return Failed(0, 1, f"{done.target} could not be fenced: {done.reason}")
+    return Failed(0, 1, f"{done.target} could not be fenced: {done.reason}", cause=done.cause)
 
 
 def _is_selected_failure(entry: HistoryEntryView, request: CleanupResource) -> bool:

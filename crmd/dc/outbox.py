@@ -137,6 +137,7 @@ class FenceForTool(msgspec.Struct, frozen=True, tag=True):
     confirmed: bool
     asker: str = ""
     """A description of the client, if its node supplied one."""
+    delay_ms: int = 0
 
 
 class Happened(msgspec.Struct, frozen=True, tag=True):

@@ -12,9 +12,11 @@ from stonith.device import Device, TopologyLevel
 from stonith.device_query import DeviceQuery, Question
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.host_mapping import static_names
+from stonith.messages import NO_DEVICE, TIMED_OUT
 
 SELF_FENCING = "fence_watchdog"
 """The agent that represents the nodes' own watchdogs. It is never run, and only lists the nodes that self-fence."""
+_CAUSES = {OperationStatus.NOT_INSTALLED: NO_DEVICE, OperationStatus.TIMEOUT: TIMED_OUT}
 
 
 def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) -> DevicesChanged:
@@ -108,7 +110,7 @@ class AgentRuns:
         if answer.status is OperationStatus.TIMEOUT:
             errors = f"{errors}\nno answer within {run.timeout_ms / 1000:g} s".lstrip()
         code = answer.exit_code if answer.status is OperationStatus.DONE else None
-        return AgentRan(run.run, code, answer.output, errors, WallSeconds(wall))
+        return AgentRan(run.run, code, answer.output, errors, WallSeconds(wall), _CAUSES.get(answer.status, ""))
 
     def lost(self) -> None:
         """Discard all tracked calls after lrmd has died."""

@@ -7,6 +7,7 @@ import time
 from typing import Literal
 
 from cib.configuration import fencing_devices
+from crmd.client_errors import ClientError
 from crmd.recorded.fencer_adapter import watchdog_devices
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
@@ -26,6 +27,7 @@ from manage.status.model import FencingView
 from manage.status.text_layout import format_timestamp
 from stonith.device_query import Question
 from stonith.host_mapping import may_fence
+from stonith.messages import NO_DEVICE, TIMED_OUT
 
 _C, _Q, _O = "Commands", "Queries", "Options"
 TOOL = Tool(
@@ -63,7 +65,8 @@ TOOL = Tool(
         Option("cleanup", ("-c", "--cleanup"), "clear completed actions from the history (of NODE, with -H)",
                section=_O),
         Option("tag", ("-T", "--tag"), "ignored", REQUIRED, "TAG", section=_O),
-        Option("delay", ("-y", "--delay"), "", REQUIRED, "TIME"),
+        Option("delay", ("-y", "--delay"), "wait TIME before fencing; -1 disables the devices' own delays",
+               REQUIRED, "TIME", section=_O),
         Option("register", ("-R", "--register"), "", REQUIRED, "DEVICE"),
         Option("deregister", ("-D", "--deregister"), "", REQUIRED, "DEVICE"),
         Option("register-level", ("-r", "--register-level"), "", REQUIRED, "TARGET"),
@@ -71,7 +74,6 @@ TOOL = Tool(
         Option("quiet", ("-q", "--quiet"), "print minimal output", section=_O),
     ),
     refused={
-        "delay": "set the device parameter pcmk_delay_base instead",
         "register": "fence devices are resources of class stonith: use 'crm configure primitive'",
         "deregister": "fence devices are resources of class stonith: use 'crm configure delete'",
         "register-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
@@ -79,6 +81,7 @@ TOOL = Tool(
     },
 )  # fmt: skip
 _ACTIONS: dict[str, Literal["off", "on", "reboot"]] = {"fence": "off", "reboot": "reboot", "unfence": "on"}
+_FAILURE_CODES = {NO_DEVICE: exit_codes.NO_SUCH, TIMED_OUT: exit_codes.TIMEOUT}
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -152,16 +155,24 @@ def _fence(call: ToolCall, key: str) -> int:
     given, target = call.given, _node(call, key)
     timeout_ms = int(seconds(given.get("timeout", "60"), "--timeout") * 1000)
     action = _ACTIONS[key]
+    tolerance_s = seconds(given.get("tolerance", "0"), "--tolerance")
+    skip_delays = given.get("delay") == "-1"
+    if given.has("delay") and not skip_delays:
+        # A delay inside the fencer would also hold up the cluster's own fencing of the node.
+        time.sleep(seconds(given.get("delay"), "--delay"))
     client = open_backend().client()
     if given.has("tolerance"):
-        since = time.time() - seconds(given.get("tolerance"), "--tolerance")
+        since = time.time() - tolerance_s
         if any(
             record.action == action and record.state.succeeded and record.completed_at >= since
             for record in client.fence_history(target)
         ):
             call.print_text(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
             return exit_codes.OK
-    request_fencing(client, target, action, timeout_ms)
+    try:
+        request_fencing(client, target, action, timeout_ms, skip_delays)
+    except ClientError as error:
+        raise ClientError(_FAILURE_CODES.get(error.cause, error.rc), error.text, error.details) from error
     return exit_codes.OK
 
 

@@ -22,7 +22,9 @@ _NOTICED_S = 300
 """How long to wait for the other nodes to detect the loss. It exceeds any deadtime."""
 
 
-def request_fencing(client: Client, target: str, action: FenceAction = "reboot", timeout_ms: int = 60_000) -> str:
+def request_fencing(
+    client: Client, target: str, action: FenceAction = "reboot", timeout_ms: int = 60_000, skip_delays: bool = False
+) -> str:
     """Fence a node, and return a description of the confirmed result. Raises ClientError.
 
     If the DC is lost during the request, usually because it is the target, the reply is lost too. The result is then
@@ -31,7 +33,7 @@ def request_fencing(client: Client, target: str, action: FenceAction = "reboot",
     earlier = {record for record in client.fence_history(target) if record.state.is_over}
     since = time.time() - _CLOCK_SKEW_S
     try:
-        return client.fence(target, action, timeout_ms).text
+        return client.fence(target, action, timeout_ms, skip_delays).text
     except ClientError as error:
         if error.rc != exit_codes.NO_SUCH:
             raise

@@ -123,3 +123,31 @@ def test_levels_with_the_same_target_and_index_need_all_their_devices(admin):
     cluster = cluster_with(ENABLED, DEVICE, f"xml <fencing-topology>{levels}</fencing-topology>")
     assert admin(cluster, "--fence n3")[0]
     assert not cluster.fence_log
+
+
+def test_the_exit_code_names_the_cause_of_a_failed_fencing(admin):
+    cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_host_list=n3")
+    assert admin(cluster, "--fence n2")[0] == 105
+    with pytest.raises(ClientError) as raised:
+        backend_of(cluster).client().fence("n2")
+    assert raised.value.rc == 1, "released tools would take 105 for a lost DC"
+    cluster.fence_ok = False
+    assert admin(cluster, "--fence n3")[0] == 1
+    hang(cluster, "off")
+    assert admin(cluster, "--fence n3 -t 1")[0] == 124
+
+
+def test_a_delay_passes_before_the_request_is_sent(admin, monkeypatch):
+    cluster, waits = cluster_with(ENABLED, DEVICE), []
+    monkeypatch.setattr(stonith_admin.time, "sleep", lambda seconds: waits.append((seconds, len(cluster.fence_log))))
+    assert admin(cluster, "--fence n3 --delay -2")[0] == 64
+    assert admin(cluster, "--fence n3 --delay 7") == (0, "")
+    assert waits == [(7, 0)]
+
+
+def test_device_delays_can_be_skipped_on_every_member(admin):
+    cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_delay_base=20s")
+    cluster.fence_ok, start = False, cluster.now
+    code, text = admin(cluster, "--fence n3 --delay -1")
+    assert (code, text.count("off by fence")) == (1, 2)
+    assert cluster.now - start < 20_000
