@@ -181,7 +181,7 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
     if call.as_xml:
         listed = call.root.add("list", name=f"{what}s", count=count)
         for name in names:
-            listed.add("item", name)
+            listed.add("item", name, name="device" if what == "fence device" else None)
     for name in names:
         call.print_text(f"{name}\n")
     call.print_text(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
@@ -243,7 +243,7 @@ def _metadata(call: ToolCall, agent: str) -> int:
 def _validate(call: ToolCall, agent: str) -> int:
     done = run_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
     if call.as_xml:
-        checked = call.root.add("validate", agent=agent, class_="stonith", valid=not done.code)
+        checked = call.root.add("validate", agent=agent, valid=not done.code)
         said = checked.add("command", code=done.code)
         for source, text in (("stdout", done.out), ("stderr", done.err)):
             if text:
@@ -279,8 +279,8 @@ def _history(call: ToolCall) -> int:
     if given.has("last"):
         records = sorted((each for each in records if each.has_fenced), key=lambda each: -each.when)[:1]
         _last_fenced(call, target, records)
-    if call.as_xml:
-        _history_xml(call, target, records)
+    elif call.as_xml:
+        _history_xml(call, records)
     for record in records:
         device = f", device={record.device}" if record.device and given.has("verbose") else ""
         call.print_text(f"{fencing_line(record)}{device}\n")
@@ -301,13 +301,14 @@ def _last_fenced(call: ToolCall, target: str, records: list[FencingView]) -> Non
         call.print_text(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
 
 
-def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> None:
-    below = call.root.add("fence_history", target=target)
+def _history_xml(call: ToolCall, records: list[FencingView]) -> None:
+    below = call.root.add("list", name="Fencing history", count=len(records))
     for record in records:
         below.add(
             "fence_event", action=record.action, target=record.target, client=record.client,
             origin=record.origin, status=record.state.value, extended__status=record.state.value,
             delegate=record.executed_by or None, completed=format_timestamp(record.when) if record.when else None,
+            exit__reason=record.reason if record.state.failed else None,
         )  # fmt: skip
 
 

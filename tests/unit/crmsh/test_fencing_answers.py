@@ -1,6 +1,7 @@
 """`stonith_admin` and `fence-test` agree with the fencer of a running cluster."""
 
 import pytest
+from lxml import etree
 
 from crmd.client import ClientError
 from crmd.messages import Failed, Fence, QueryDevices
@@ -151,3 +152,17 @@ def test_device_delays_can_be_skipped_on_every_member(admin):
     code, text = admin(cluster, "--fence n3 --delay -1")
     assert (code, text.count("off by fence")) == (1, 2)
     assert cluster.now - start < 20_000
+
+
+def test_history_xml_has_the_elements_of_pacemakers_schema(admin):
+    def answer(line):
+        return etree.fromstring(admin(cluster, f"--output-as=xml {line}")[1])[:-1]
+
+    cluster = cluster_with(ENABLED, DEVICE)
+    assert answer("--last n3") == []
+    for cluster.fence_ok in (False, True):
+        admin(cluster, "--fence n3")
+    assert [each.tag for each in answer("--last n3")] == ["last-fenced"]
+    (events,) = answer("--history n3")
+    assert (events.tag, dict(events.attrib)) == ("list", {"name": "Fencing history", "count": "2"})
+    assert {each.get("status"): "exit-reason" in each.attrib for each in events} == {"failed": True, "success": False}
