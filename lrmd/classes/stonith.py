@@ -39,8 +39,10 @@ class StonithClass:
         agent = operation.agent
         if agent.type == _WATCHDOG:
             return _watchdog_answer(operation)
-        probe = operation.action == "monitor" and operation.interval_ms == 0
-        needs_none = operation.resource and (operation.action == "stop" or probe)
+        if operation.resource and operation.action == "stop":
+            # A stop never runs the agent. Failing because the agent is missing would get this node fenced.
+            return ImmediateResult(OcfExit.OK)
+        needs_none = operation.resource and operation.action == "monitor" and operation.interval_ms == 0
         action = _ACTIONS.get(operation.action, operation.action)
         if not agent.type.startswith(_PREFIX):
             how = self._classic.prepare(operation, action)
