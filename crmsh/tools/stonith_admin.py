@@ -1,17 +1,23 @@
-"""`stonith_admin`: fence nodes, confirm manual fencing, and query the fencing history, devices and agents."""
+"""`stonith_admin`: fence nodes, register devices and levels, and query the fencing history, devices and agents."""
 
 from __future__ import annotations
 
+import io
+import os
 import sys
 import time
-from typing import Literal
+from collections.abc import Callable
+from contextlib import redirect_stdout
+from functools import partial
+from typing import TYPE_CHECKING, Literal
 
 from cib.configuration import fencing_devices
 from crmd.client_errors import ClientError
 from crmd.recorded.fencer_adapter import watchdog_devices
 from crmsh.invocation.cib_selection import open_backend
-from crmsh.invocation.tool_runner import Tool, ToolCall, run
+from crmsh.invocation.tool_runner import COMMON, Tool, ToolCall, run, unexpected_arguments
 from ipc import exit_codes
+from ipc.lazy_import import on_demand
 from manage.actions.edit_configuration import read_copy
 from manage.actions.fence_device_queries import query_devices
 from manage.actions.fence_node import request_fencing
@@ -21,6 +27,7 @@ from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
 from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
+from manage.configuration.working_copy import WorkingCopy
 from manage.status.controller_status import fencing_views
 from manage.status.fencing_text import fencing_line
 from manage.status.model import FencingView
@@ -29,7 +36,15 @@ from stonith.device_query import Question
 from stonith.host_mapping import may_fence
 from stonith.messages import NO_DEVICE, TIMED_OUT
 
-_C, _Q, _O = "Commands", "Queries", "Options"
+if TYPE_CHECKING:
+    from manage.actions import fence_registration
+    from manage.status import json_html_output
+else:
+    fence_registration = on_demand("manage.actions.fence_registration")
+    json_html_output = on_demand("manage.status.json_html_output")
+
+_C, _R, _Q, _O = "Commands", "Registration (stored in the configuration)", "Queries", "Options"
+_HELP_GROUPS = tuple(f"--help-{group}" for group in ("definition", "queries", "fence", "additional", "output"))
 TOOL = Tool(
     "stonith_admin",
     "fence nodes and query fence devices",
@@ -40,6 +55,15 @@ TOOL = Tool(
         Option("confirm", ("-C", "--confirm"),
                "declare NODE down without fencing it; this can corrupt data if it is still running", REQUIRED, "NODE",
                section=_C),
+        Option("register", ("-R", "--register"), "add DEVICE, with --agent and any --option", REQUIRED, "DEVICE",
+               section=_R),
+        Option("deregister", ("-D", "--deregister"), "remove a registered device", REQUIRED, "DEVICE", section=_R),
+        Option("register-level", ("-r", "--register-level"),
+               "add each --device to level --index of TARGET: NODE, @PATTERN or ATTRIBUTE=VALUE", REQUIRED, "TARGET",
+               section=_R),
+        Option("deregister-level", ("-d", "--deregister-level"),
+               "remove the registered level --index of TARGET, or by default all its levels", REQUIRED, "TARGET",
+               section=_R),
         Option("history", ("-H",
                "--history"), "show the fencing history of NODE (* for all); with -V, also show the fence devices used",
                REQUIRED, "NODE", section=_Q),
@@ -55,6 +79,12 @@ TOOL = Tool(
         Option("validate", ("-K", "--validate"), "validate the --option values with --agent", section=_Q),
         Option("agent", ("-a", "--agent"), "a fence agent", REQUIRED, "AGENT", section=_O),
         Option("option", ("-o", "--option"), "a parameter for the agent", REQUIRED, "NAME=VALUE", section=_O),
+        Option("env-option", ("-e", "--env-option"), "a parameter whose value is in the variable OCF_RESKEY_NAME",
+               REQUIRED, "NAME", section=_O),
+        Option("device", ("-v", "--device"), "a device of the level; with --validate, the device whose secrets to use",
+               REQUIRED, "DEVICE", section=_O),
+        Option("index", ("-i", "--index"), "the number of the fencing level, from 1 to 9", REQUIRED, "LEVEL",
+               section=_O),
         Option("timeout", ("-t", "--timeout"), "timeout of each device action", REQUIRED, "TIME", section=_O),
         Option("tolerance",
                ("--tolerance",), "skip fencing if the same fencing action on the node succeeded within the last TIME",
@@ -67,18 +97,15 @@ TOOL = Tool(
         Option("tag", ("-T", "--tag"), "ignored", REQUIRED, "TAG", section=_O),
         Option("delay", ("-y", "--delay"), "wait TIME before fencing; -1 disables the devices' own delays",
                REQUIRED, "TIME", section=_O),
-        Option("register", ("-R", "--register"), "", REQUIRED, "DEVICE"),
-        Option("deregister", ("-D", "--deregister"), "", REQUIRED, "DEVICE"),
-        Option("register-level", ("-r", "--register-level"), "", REQUIRED, "TARGET"),
-        Option("deregister-level", ("-d", "--deregister-level"), "", REQUIRED, "TARGET"),
         Option("quiet", ("-q", "--quiet"), "print minimal output", section=_O),
+        Option("html-cgi", ("--html-cgi",), "print a CGI header before HTML output", section=_O),
+        Option("html-title", ("--html-title",), "title of HTML output", REQUIRED, "TITLE", section=_O),
+        Option("html-stylesheet", ("--html-stylesheet",), "style sheet of HTML output", REQUIRED, "URI", section=_O),
+        *(Option("help", (name,), "same as --help", section="General") for name in _HELP_GROUPS),
+        *(option for option in COMMON if option.key == "help"),
     ),
-    refused={
-        "register": "fence devices are resources of class stonith: use 'crm configure primitive'",
-        "deregister": "fence devices are resources of class stonith: use 'crm configure delete'",
-        "register-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
-        "deregister-level": "fencing levels are part of the configuration: use 'crm configure fencing_topology'",
-    },
+    formats=("text", "xml", "html", "none"),
+    words=True,
 )  # fmt: skip
 _ACTIONS: dict[str, Literal["off", "on", "reboot"]] = {"fence": "off", "reboot": "reboot", "unfence": "on"}
 _FAILURE_CODES = {NO_DEVICE: exit_codes.NO_SUCH, TIMED_OUT: exit_codes.TIMEOUT}
@@ -86,11 +113,48 @@ _FAILURE_CODES = {NO_DEVICE: exit_codes.NO_SUCH, TIMED_OUT: exit_codes.TIMEOUT}
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool and return its exit code."""
-    return run(TOOL, argv, _answer)
+    return run(TOOL, argv, _answer_in_format)
+
+
+def _answer_in_format(call: ToolCall) -> int:
+    if call.form in ("text", "xml"):
+        return _answer(call)
+    with redirect_stdout(io.StringIO()) as text:
+        code = _answer(call)
+    if call.form == "html":
+        page = json_html_output.HtmlOptions(call.given.get("html-title", TOOL.name), call.given.get("html-stylesheet"))
+        header = "Content-Type: text/html\n\n" if call.given.has("html-cgi") else ""
+        call.write(header + json_html_output.text_as_html(text.getvalue(), page))
+    return code
+
+
+def _check_usage(call: ToolCall) -> None:
+    """Reject a command line that would succeed although part of the request was ignored, such as `--fence n1 n2`."""
+    given = call.given
+    sections = {option.key: option.section for option in TOOL.options}
+    commands = [key for key, _ in dict.fromkeys(given.given) if sections[key] in (_C, _R, _Q) or key == "cleanup"]
+    if len(commands) > 1 and any(sections[key] in (_C, _R) for key in commands):
+        raise UsageError(f"--{commands[0]} cannot be combined with --{commands[1]}: run one command at a time")
+    if not given.words:
+        return
+    if not commands or {"register-level", "deregister-level", "cleanup"}.intersection(commands):
+        raise unexpected_arguments(given.words)
+    if commands[0] not in ("list-installed", "metadata", "validate"):  # These work without a cluster.
+        copy = read_copy(open_backend())
+        names = {name.lower() for name in (*copy.all_node_names(), *copy.names("primitive"))}
+        if any(word.lower() in names or word.isdigit() or "=" in word for word in given.words):
+            raise unexpected_arguments(given.words)
+    call.warn_ignored(given.words)
 
 
 def _answer(call: ToolCall) -> int:
     given = call.given
+    _check_usage(call)
+    if change := _registration(call):
+        for warning in fence_registration.commit_registration(open_backend(), change):
+            if not given.has("quiet"):
+                call.warn(f"warning: {warning}")
+        return exit_codes.OK
     if given.has("list-installed"):
         return _list_names(call, agent_types("stonith"))
     if given.has("metadata"):
@@ -158,6 +222,8 @@ def _fence(call: ToolCall, key: str) -> int:
     tolerance_s = seconds(given.get("tolerance", "0"), "--tolerance")
     skip_delays = given.get("delay") == "-1"
     if given.has("delay") and not skip_delays:
+        if given.get("delay").startswith("-"):
+            raise UsageError(f"--delay: '{given.get('delay')}' is neither a duration nor -1")
         # A delay inside the fencer would also hold up the cluster's own fencing of the node.
         time.sleep(seconds(given.get("delay"), "--delay"))
     client = open_backend().client()
@@ -186,6 +252,50 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
         call.print_text(f"{name}\n")
     call.print_text(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
     return exit_codes.OK
+
+
+# --- registration
+
+
+def _registration(call: ToolCall) -> Callable[[WorkingCopy], None] | None:
+    """Return the configuration change that the command line requests, or None for any other command."""
+    given = call.given
+    if given.has("register"):
+        if not (agent := given.get("agent")):
+            raise UsageError("no agent was given: add --agent AGENT")
+        name = given.get("register")
+        return partial(fence_registration.register_device, name=name, agent=agent, parameters=_parameters(call))
+    if given.has("deregister"):
+        return partial(fence_registration.deregister_device, name=given.get("deregister"))
+    if given.has("register-level"):
+        if not given.has("device") or not given.has("index"):
+            raise UsageError("--register-level requires --index LEVEL and at least one --device DEVICE")
+        target, devices = given.get("register-level"), ",".join(given.all("device")).split(",")
+        return partial(fence_registration.register_level, target=target, index=_index(call, 1), devices=devices)
+    if given.has("deregister-level"):
+        return partial(fence_registration.deregister_level, target=given.get("deregister-level"), index=_index(call, 0))
+    return None
+
+
+def _index(call: ToolCall, lowest: int) -> int:
+    text = call.given.get("index", "0")
+    if text not in map(str, range(lowest, 10)):
+        raise Failure(exit_codes.INVALID_PARAMETER, f"--index: '{text}' is not a number from {lowest} to 9")
+    return int(text)
+
+
+def _parameters(call: ToolCall) -> dict[str, str]:
+    """Return the device parameters given with --option and --env-option."""
+    words = call.given.all("option")
+    for name in call.given.all("env-option"):
+        if (value := os.environ.get(f"OCF_RESKEY_{name}")) is None:
+            raise UsageError(f"--env-option {name}: the environment variable OCF_RESKEY_{name} is not set")
+        words.append(f"{name}={value}")
+    parameters = named_values(words)
+    for name, value in parameters.items():
+        if {"\n", "\r"}.intersection(name + value):
+            raise UsageError(f"the parameter {name!r} contains a line break, which cannot be passed to a fence agent")
+    return parameters
 
 
 # --- devices and agents
@@ -230,9 +340,9 @@ def _agent(call: ToolCall, name: str) -> str:
 
 
 def _metadata(call: ToolCall, agent: str) -> int:
-    done = run_fence_agent(agent, "metadata", {})
+    done = run_fence_agent(agent, "metadata", {}, _query_timeout_ms(call))
     if done.code or not done.out:
-        raise Failure(exit_codes.ERROR, f"the agent {agent} returned no metadata: {done.err.strip()}")
+        raise Failure(exit_codes.ERROR, f"the agent {agent} returned no metadata: {done.err.strip() or done.reason}")
     text = as_device(done.out.encode()).decode()
     if call.as_xml:
         call.root.add("metadata").raw = text
@@ -241,17 +351,19 @@ def _metadata(call: ToolCall, agent: str) -> int:
 
 
 def _validate(call: ToolCall, agent: str) -> int:
-    done = run_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
+    device = next(iter(call.given.all("device")), "")
+    done = run_fence_agent(agent, "validate-all", _parameters(call), _query_timeout_ms(call), device)
+    errors = done.err or (f"{done.reason}\n" if done.code and done.reason else "")
     if call.as_xml:
-        checked = call.root.add("validate", agent=agent, valid=not done.code)
+        checked = call.root.add("validate", agent=agent, valid=not done.code, device=device or None)
         said = checked.add("command", code=done.code)
-        for source, text in (("stdout", done.out), ("stderr", done.err)):
+        for source, text in (("stdout", done.out), ("stderr", errors)):
             if text:
                 said.add("output", source=source).raw = text
-    call.print_text(done.out)
-    if done.err and not call.as_xml:
-        sys.stderr.write(done.err)
-    call.print_text(f"Validation of {agent} {'failed' if done.code else 'succeeded'}\n")
+    elif not call.given.has("quiet"):
+        call.print_text(done.out)
+        sys.stderr.write(errors)
+        call.print_text(f"Validation of {agent} {'failed' if done.code else 'succeeded'}\n")
     return exit_codes.ERROR if done.code else exit_codes.OK
 
 

@@ -140,9 +140,15 @@ def for_device(metadata: AgentMetadata) -> AgentMetadata:
     return replace(metadata, parameters=tuple(own))
 
 
-def run_fence_agent(kind: str, action: str, parameters: dict[str, str]) -> LocalAgentResult:
-    """Run a read-only fence agent action (list, metadata or validate-all) on this node."""
-    return run_agent_locally(Operation("", AgentName("stonith", "", kind), action, 0, METADATA_TIMEOUT_MS, parameters))
+def run_fence_agent(
+    kind: str, action: str, parameters: dict[str, str], timeout_ms: int = 0, secrets_of: str = ""
+) -> LocalAgentResult:
+    """Run a read-only fence agent action (list, metadata or validate-all) on this node.
+
+    `secrets_of` names the device whose stored secrets the parameters refer to.
+    """
+    agent, timeout_ms = AgentName("stonith", "", kind), timeout_ms or METADATA_TIMEOUT_MS
+    return run_agent_locally(Operation("", agent, action, 0, timeout_ms, parameters, secrets_of=secrets_of))
 
 
 def parse_metadata(data: bytes) -> AgentMetadata:

@@ -198,10 +198,14 @@ _PAGE = """<!DOCTYPE html>
 
 def render_html(status: ClusterStatus, options: ShowOptions, page: HtmlOptions | None = None) -> str:
     """Render the status as an HTML page with the same sections as the text output."""
-    chosen = page or HtmlOptions()
+    return text_as_html(render_text(status, options), page or HtmlOptions())
+
+
+def text_as_html(text: str, chosen: HtmlOptions) -> str:
+    """Convert a tool's text output to an HTML page, with headings and nested lists."""
     out: list[str] = []
     depth = 0
-    for line in [*render_text(status, options).splitlines(), ""]:
+    for line in [*text.splitlines(), ""]:
         level = (len(line) - len(line.lstrip())) // 2 if line.lstrip().startswith("* ") else 0
         while depth > level:
             out.append("    " * depth + "</ul>")

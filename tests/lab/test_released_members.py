@@ -193,3 +193,18 @@ def test_election_works_with_a_released_collector_and_voter(released_commands: P
             mixed.wait("six have one DC, and the collector is of today", lambda: agree(names[1:]))
             assert double_starts(read(lab.journal)) == []
             assert [name for *_, name in lab.fencings] == ["a-old"]
+
+
+@pytest.mark.long(seconds=20, watches=("manage/actions/fence_registration.py", "crmsh/tools/stonith_admin.py"))
+def test_a_released_dc_fences_with_a_registered_device_and_level(mixed: Mixed) -> None:
+    mixed.start(OLD)
+    mixed.wait_for("the released node runs everything alone", dc=OLD, online=(OLD,))
+    mixed.start(NEW)
+    mixed.wait_for("today's node joins a released DC", dc=OLD)
+    register = ["stonith_admin", "--register=spare", "-a", "fence_lab", "-o", f"pcmk_host_list={NEW}", "-e", "socket"]
+    mixed.lab[NEW].run(register, env={"OCF_RESKEY_socket": f"{mixed.lab.directory}/power"})
+    mixed.run(NEW, f"stonith_admin --register-level {NEW} --index 1 --device spare")
+    mixed.run(NEW, f"stonith_admin --fence {NEW} --delay -1", check=False)  # The tool ends with its node.
+    mixed.wait_for("the released DC takes over", dc=OLD, online=(OLD,))
+    assert fenced(mixed, NEW)
+    assert "device=spare" in mixed.lab[OLD].file("/var/log/ha-log").read_text()

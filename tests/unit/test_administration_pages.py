@@ -57,3 +57,9 @@ def test_cman_import_changes_the_cib_only_without_dry_run(tmp_path: Path) -> Non
     (tmp_path / "cluster.conf").write_text(block("from-cman.md", "## Example").text)
     assert run(tmp_path, block("from-cman.md", "Then preview the import")).xpath("//group") == []
     assert run(tmp_path, block("from-cman.md", "as soon as you confirm")).xpath("//group/@id") == ["shop"]
+
+
+@pytest.mark.slow
+def test_the_registration_example_leaves_nothing_behind(tmp_path: Path) -> None:
+    cib = run(tmp_path, block("fencing.md", "### Registering devices and levels"))
+    assert (cib.xpath("/cib/@epoch"), cib.xpath("//primitive | //fencing-topology")) == (["5"], [])

@@ -3,14 +3,18 @@
 import pytest
 from lxml import etree
 
+from cib.configuration import fencing_devices, fencing_topology
 from crmd.client import ClientError
 from crmd.messages import Failed, Fence, QueryDevices
 from crmd.recorded.fencer_adapter import devices_of
 from crmsh.tools import stonith_admin
 from heartbeat.file_changes import FilesTaken, NodeNow, WatchdogNow
+from manage.actions.edit_configuration import edit
 from manage.actions.fence_device_checks import last_test
+from manage.actions.fence_registration import register_level
+from manage.cib_backend import BackendError
 from manage.configuration.fencing_check import fencing_device_sets
-from tests.unit.crmsh.staged import backend_of, cluster_with, crm
+from tests.unit.crmsh.staged import backend_of, cluster_with, crm, isolate
 
 ENABLED = "property stonith-enabled=true"
 DEVICE = "primitive fence stonith:fence_sim outlet=fence"
@@ -18,8 +22,8 @@ DEVICE = "primitive fence stonith:fence_sim outlet=fence"
 
 @pytest.fixture
 def admin(monkeypatch, capsys):
-    def run(cluster, line):
-        monkeypatch.setattr(stonith_admin, "open_backend", lambda: backend_of(cluster))
+    def run(cluster, line, user=""):
+        monkeypatch.setattr(stonith_admin, "open_backend", lambda: backend_of(cluster, user=user))
         code = stonith_admin.main(line.split())
         return code, "".join(capsys.readouterr())
 
@@ -120,12 +124,15 @@ def test_outdated_test_failure_is_ignored_once_the_node_has_a_device(change):
 
 
 def test_levels_with_the_same_target_and_index_need_all_their_devices(admin):
-    levels = "".join(f'<fencing-level id="l-{name}" target="n3" index="1" devices="{name}"/>' for name in ("fence", "b"))
+    levels = "".join(
+        f'<fencing-level id="l-{name}" target="n3" index="1" devices="{name}"/>' for name in ("fence", "b")
+    )
     cluster = cluster_with(ENABLED, DEVICE, f"xml <fencing-topology>{levels}</fencing-topology>")
     assert admin(cluster, "--fence n3")[0]
     assert not cluster.fence_log
 
 
+@pytest.mark.slow
 def test_the_exit_code_names_the_cause_of_a_failed_fencing(admin):
     cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_host_list=n3")
     assert admin(cluster, "--fence n2")[0] == 105
@@ -166,3 +173,97 @@ def test_history_xml_has_the_elements_of_pacemakers_schema(admin):
     (events,) = answer("--history n3")
     assert (events.tag, dict(events.attrib)) == ("list", {"name": "Fencing history", "count": "2"})
     assert {each.get("status"): "exit-reason" in each.attrib for each in events} == {"failed": True, "success": False}
+
+
+REGISTER = "--register spare --agent fence_sim --option outlet=fence"
+
+
+def levels_of(cluster):
+    return [(level.index, level.devices) for level in fencing_topology(cluster.controller("n2").document)]
+
+
+def test_a_registered_device_fences_until_it_is_deregistered(admin):
+    cluster = cluster_with(ENABLED)
+    assert admin(cluster, REGISTER)[0] == 0
+    assert admin(cluster, "--fence n3")[0] == 0
+    assert admin(cluster, "--deregister spare")[0] == 0
+    assert admin(cluster, "--query spare")[0] == 105
+    assert admin(cluster, "--deregister spare --quiet") == (0, "")
+
+
+def test_registering_again_replaces_the_parameters_but_keeps_a_device_disabled(admin, monkeypatch):
+    cluster = cluster_with(ENABLED)
+    admin(cluster, f"{REGISTER} -o old=1")
+    assert not crm(cluster, "resource stop spare").failed
+    monkeypatch.setenv("OCF_RESKEY_password", "a b='<c>")
+    code, text = admin(cluster, f"{REGISTER} -e password")
+    (device,) = fencing_devices(cluster.controller("n2").document)
+    assert (code, device.parameters) == (0, {"outlet": "fence", "password": "a b='<c>"})
+    assert device.meta["target-role"] == "Stopped"
+    assert "<c>" not in text
+
+
+@pytest.mark.parametrize("target", ["N3", "@^n[3]$", "rack=4"])
+@pytest.mark.slow
+def test_a_registered_level_needs_all_its_devices(admin, target):
+    cluster = cluster_with(ENABLED, DEVICE, "node n3 attributes rack=4")
+    for line in (REGISTER, f"-r {target} -i 2 -v spare", f"-r {target} -i 1 -v fence", f"-r {target} -i 1 -v spare"):
+        assert admin(cluster, line)[0] == 0
+    assert "there is no fencing device 'spare'" in admin(cluster, "-D spare")[1]
+    assert levels_of(cluster) == [(1, ("fence", "spare")), (2, ("spare",))]
+    assert admin(cluster, "--fence n3")[0] == 105
+    admin(cluster, f"-d {target} -i 1")
+    assert levels_of(cluster) == [(2, ("spare",))]
+    admin(cluster, f"-d {target}")
+    assert admin(cluster, "--fence n3")[0] == 0
+
+
+def test_concurrent_additions_to_a_level_do_not_overwrite_each_other(admin):
+    cluster = cluster_with(ENABLED, DEVICE)
+    admin(cluster, "-r n3 -i 1 -v a")
+    slow = backend_of(cluster)
+    apply = slow.apply
+
+    def overtaken(*arguments, **options):
+        assert admin(cluster, "-r n3 -i 1 -v b")[0] == 0
+        return apply(*arguments, **options)
+
+    slow.apply = overtaken
+    with pytest.raises(BackendError):
+        edit(slow, lambda copy: register_level(copy, "n3", 1, ["c"]))
+    assert levels_of(cluster) == [(1, ("a", "b"))]
+
+
+def test_rejected_commands_change_nothing(admin, monkeypatch):
+    cluster = cluster_with(ENABLED, DEVICE, "primitive web Dummy", "fencing_topology n3: fence")
+    monkeypatch.setenv("OCF_RESKEY_lines", "x\naction=off")
+    expected = {
+        "-R fence -a fence_sim": 108, "-R web -a fence_sim": 108, "-D fence": 107, "-D web": 107,
+        "-r N3 -i 1 -v other": 107, "-d n3": 107, "-R 1,2 -a fence_sim": 2, "-r n2 -i 10 -v fence": 2,
+        "-r @( -i 1 -v fence": 2, "-r rack= -i 1 -v fence": 2, "-R spare": 64, "-r n2 -i 1": 64,
+        f"{REGISTER} -e unset": 64, f"{REGISTER} -e lines": 64, f"{REGISTER} ip=192.0.2.1": 64,
+        f"{REGISTER} -F n3": 64, "-Q fence -F n3": 64, "-F n2 -F n3": 64, "-F n3 N2": 64, "-r n2 -i 1 -v a b": 64,
+    }  # fmt: skip
+    before = backend_of(cluster).read()
+    assert {line: admin(cluster, line)[0] for line in expected} == expected
+    assert backend_of(cluster).read() == before
+    assert not cluster.fence_log
+
+
+def test_registration_requires_write_access_and_quorum(admin):
+    cluster = cluster_with(ENABLED, "role r read cib", "acl_target joe r", "property enable-acl=true")
+    assert admin(cluster, REGISTER, user="joe")[0] == 4
+    isolate(cluster, "n1")
+    assert admin(cluster, REGISTER)[0] == 106
+
+
+def test_a_meaningless_argument_is_ignored_with_a_warning(admin):
+    code, text = admin(cluster_with(ENABLED, DEVICE), "--fence n3 now")
+    assert (code, text.endswith("belong to no option: now\n")) == (0, True)
+
+
+def test_html_and_no_output(admin):
+    cluster = cluster_with(ENABLED, DEVICE)
+    assert admin(cluster, "-L --output-as=none") == (0, "")
+    page = etree.HTML(admin(cluster, "-L --output-as=html --html-title=<PDUs>")[1])
+    assert (page.findtext("head/title"), page.findtext("body/p")) == ("<PDUs>", "fence")

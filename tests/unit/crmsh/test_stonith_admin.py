@@ -30,8 +30,8 @@ def test_device_query_uses_secrets_and_reports_the_monitor_error(tmp_path: Path)
     environment = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path).environment()
     environment |= {"PATH": "/usr/bin:/bin", "CIB_file": f"{tmp_path}/cib.xml", "PACEKEEPER_FENCE_DIRS": str(tmp_path)}
 
-    def asked() -> tuple[int, str]:
-        command = [Path(sys.executable).with_name("stonith_admin"), "-Q", "board"]
+    def asked(line: str = "-Q board") -> tuple[int, str]:
+        command = [Path(sys.executable).with_name("stonith_admin"), *line.split()]
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         return done.returncode, done.stderr
 
@@ -43,6 +43,8 @@ def test_device_query_uses_secrets_and_reports_the_monitor_error(tmp_path: Path)
     assert asked() == (1, "stonith_admin: the agent fence_board of board does not answer: Unable to connect/login\n")
     secret.write_text("right")
     assert asked() == (0, "")
+    assert asked("--validate -a fence_board -o password=lrm:// --device board") == (0, "")
+    assert asked("--validate -a fence_board -o password=wrong --quiet") == (1, "")
 
 
 def test_verbose_history_names_the_devices(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
