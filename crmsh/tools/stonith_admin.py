@@ -220,13 +220,13 @@ def _fence(call: ToolCall, key: str) -> int:
     timeout_ms = int(seconds(given.get("timeout", "60"), "--timeout") * 1000)
     action = _ACTIONS[key]
     tolerance_s = seconds(given.get("tolerance", "0"), "--tolerance")
+    client = open_backend().client()
     skip_delays = given.get("delay") == "-1"
     if given.has("delay") and not skip_delays:
         if given.get("delay").startswith("-"):
             raise UsageError(f"--delay: '{given.get('delay')}' is neither a duration nor -1")
         # A delay inside the fencer would also hold up the cluster's own fencing of the node.
         time.sleep(seconds(given.get("delay"), "--delay"))
-    client = open_backend().client()
     if given.has("tolerance"):
         since = time.time() - tolerance_s
         if any(
