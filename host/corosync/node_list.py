@@ -1,4 +1,4 @@
-"""Creates corosync.conf and edits its node list, without I/O.
+"""Creates the text of corosync.conf and edits its node list.
 
 The functions raise BadConf for invalid input. Sources: corosync.conf(5), votequorum(5).
 """
@@ -23,6 +23,7 @@ from heartbeat.config.corosync_nodes import listed as listed
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
 from heartbeat.ip_addresses import parsed
+from ipc.system.linux_distribution import this_family
 
 PORT_DEFAULT = 5405
 """The default UDP port of link 0. Each further link uses the next port."""
@@ -49,7 +50,7 @@ quorum {{
 logging {{
     to_syslog: yes
     to_logfile: yes
-    logfile: /var/log/corosync/corosync.log
+    logfile: {log}
     timestamp: hires
 }}
 
@@ -66,7 +67,8 @@ def port_of(root: Section, link: int) -> int:
 
 def new_conf(cluster: str, node: str, addresses: Sequence[str], writer: str = "crm cluster init") -> str:
     """Return the corosync.conf of a new cluster with one node."""
-    text = with_value(_NEW.format(writer=writer, token=TOKEN_MS_DEFAULT), "totem.cluster_name", ring_name(cluster))
+    text = _NEW.format(writer=writer, token=TOKEN_MS_DEFAULT, log=this_family().corosync_log)
+    text = with_value(text, "totem.cluster_name", ring_name(cluster))
     return with_node(text, node, dict(enumerate(addresses)))
 
 

@@ -12,6 +12,7 @@ from heartbeat.corosync import service_control
 from heartbeat.corosync.library_bindings import CorosyncError
 from host.corosync import local_corosync
 from ipc import exit_codes
+from ipc.files.permissions import make_directory
 from manage.common.tool_error import Failure
 
 DEVICE = "corosync-qdevice"
@@ -27,6 +28,19 @@ def stop() -> None:
             service_control.stop()  # corosync-qdevice exits with Corosync.
     except CorosyncError as error:
         raise Failure(exit_codes.ERROR, str(error)) from None
+
+
+def make_log_directory() -> None:
+    """Create the directory of Corosync's log file, without which Corosync does not start. Raises Failure.
+
+    The directory is missing if corosync.conf was written for another distribution.
+    """
+    directory = Path(local_corosync.read_root().get("logging.logfile")).parent
+    try:
+        if directory.is_absolute() and not directory.exists():
+            make_directory(directory, 0o755)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {directory}: {error.strerror}") from None
 
 
 def disable_units() -> None:

@@ -44,6 +44,8 @@ def start_node(entrance: JoinFiles, files: Sequence[File], engine: Engine) -> No
         service_control.stop()
     try:
         entrance.put(files)
+        if engine == "corosync":
+            service_control.make_log_directory()
         node_service_control.start()
     except BaseException:
         roll_back_join(entrance)

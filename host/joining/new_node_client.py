@@ -154,6 +154,8 @@ def join_as_member(
         # A DC adds all of its voters to the CIB. If this node were elected, it would add itself without standby.
         voters = examined.welcome.voters if standby else ()
         entrance.put([_with_local_interfaces(file, devices) for file in admitted.files], voters)
+        if on_corosync:
+            service_control.make_log_directory()
         tell("starting this node")
         node_service_control.start()
         if on_corosync:
