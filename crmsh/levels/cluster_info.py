@@ -15,6 +15,7 @@ from crmsh.levels.confirmations import require_live_cib
 from host.backups.creation import stored_document
 from host.corosync import local_corosync
 from host.joining.config_file_transfer import HA_CF, JoinFiles
+from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import Backend, BackendError
@@ -72,7 +73,8 @@ def machine_setup(backend: Backend) -> MachineSetup:
     except BackendError:
         has_cib = (directories.cib / "cib.xml").exists()
         if not (directories.config / HA_CF).exists():
-            return MachineSetup(here, "removed" if has_cib else "new", interrupted)
+            was_member = has_cib or directories.cib.with_suffix(REMOVED).exists()
+            return MachineSetup(here, "removed" if was_member else "new", interrupted)
         state, document = None, stored_document(directories) if has_cib else empty_document()
     name = cluster_options(document).values.get("cluster-name", "")
     engine = "corosync" if local_corosync.is_engine() else "heartbeat"

@@ -143,6 +143,8 @@ class ShellSession(Struct, eq=False):
     """--dry-run: show what commands would do, without changing anything."""
     silent: bool = False
     """--ignore-warnings: suppress warnings."""
+    quiet: bool = False
+    """-q of the setup commands: suppress INFO messages."""
     debug: bool = False
     """--debug: show the traceback of an unexpected error."""
     echo: bool = False
@@ -251,8 +253,9 @@ class ShellSession(Struct, eq=False):
             self.json.add_message(level, text, list(details))
 
     def info(self, text: str) -> None:
-        """Print an INFO message."""
-        self.print_message("INFO", text)
+        """Print an INFO message, unless the session is quiet."""
+        if not self.quiet:
+            self.print_message("INFO", text)
 
     def warning(self, text: str) -> None:
         """Print a WARNING message, unless warnings are suppressed."""

@@ -17,20 +17,21 @@ from cib.configuration import voters
 from crmd.client import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_nodes
-from crmsh.levels.cluster_leave import change_files, evacuate_node
+from crmsh.levels.cluster_leave import change_files, evacuate_node, leave
 from crmsh.levels.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt
+from crmsh.levels.setup_options import QUIET
 from crmsh.levels.unattended_setup import IF_NEEDED, SetupResult
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_editing import without_node
-from heartbeat.corosync.config_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ip_addresses import is_loopback
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import unused_addresses
 from host.joining.host_facts import addresses_of
-from host.joining.node_removal import REMOVED
+from host.joining.join_checks import same_but_for_case
+from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, leave_cluster, retired_paths
 from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -39,6 +40,9 @@ from manage.actions.editing_node_files import change_file
 from manage.actions.nodes import delete_node_status, node_element, remove_node
 from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
+from manage.common.tool_error import Failure
+from manage.drill.evacuation import evacuation_risks
+from manage.drill.forecast_inputs import gather
 from manage.status.queries import node_is_online, running_on
 
 FORCE = ("-F", "--force")
@@ -47,11 +51,12 @@ _NAMES_FOLLOW = ("-c", "--cluster-node")
 _DEVICE = "--qdevice"
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = (
-    f'rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
-    'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
+    f'set -e; rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
+    f'for path; do [ ! -e "$path" ] || {{ rm -rf -- "$path{REMOVED}"; mv "$path" "$path{REMOVED}"; }}; done; '
+    "! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null"
 )
-"""The shell equivalent of what `host.joining.node_removal` does on the removed node."""
-_PUT_AWAY_COROSYNC = f'for file in {CONF} {KEY}; do [ ! -e "$file" ] || mv "$file" "$file$2"; done; '
+"""The shell equivalent of what `host.joining.node_removal` does on the removed node. The first argument is ha.cf."""
+_PUT_AWAY_COROSYNC = "".join(f"rm -f {RING_STATE / pattern}; " for pattern in RING_STATE_FILES)
 LEAVE_S_MAX = 60.0
 """Generous timeout for a stopped node to disappear from the membership."""
 
@@ -59,6 +64,15 @@ LEAVE_S_MAX = 60.0
 def remove(session: ShellSession, arguments: list[str]) -> None:
     """Remove nodes from the cluster permanently."""
     cluster_remote_nodes.reject_on_remote_node("remove")
+    was_quiet = session.quiet
+    session.quiet |= any(word in QUIET for word in arguments)
+    try:
+        _remove_named(session, [word.removeprefix("--cluster-node=") for word in arguments if word not in QUIET])
+    finally:
+        session.quiet = was_quiet
+
+
+def _remove_named(session: ShellSession, arguments: list[str]) -> None:
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
         if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE, IF_NEEDED):
@@ -73,8 +87,13 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
         cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
         session.report(SetupResult("changed"))
         return
-    if not names:
+    if not names or not all(map(str.strip, names)):
         raise CommandError("remove: no node was given; usage: remove [-F] [-y] NODE…")
+    names = _as_configured(session, names)
+    if force and names == [os.uname().nodename] and IF_NEEDED not in options:
+        _remove_local(session, names[0])
+        session.report(SetupResult("changed"))
+        return
     unfinished: list[str] = []
     if IF_NEEDED in options:
         names, unfinished = _still_present(session, names)
@@ -97,8 +116,43 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
         _evacuate_remote(session, name, force)
         cluster_remote_nodes.remove_remote_node(session, name, force)
     for name in members:
+        if not force:  # The prompt or an earlier removal may have taken a long time.
+            _check_evacuation(session, [name])
         _remove(session, name, force)
     session.report(SetupResult("changed"))
+
+
+def _as_configured(session: ShellSession, names: list[str]) -> list[str]:
+    """Return node names with the capitalisation that they have in the CIB."""
+    known = read_copy(session.backend).all_node_names()
+    return list(dict.fromkeys(name if name in known else same_but_for_case(known, name) or name for name in names))
+
+
+def _remove_local(session: ShellSession, name: str) -> None:
+    """Remove this node, or dissolve the cluster if it has no other node.
+
+    crmsh requires -F for the local node, so the option does not show that the user accepts any other risk.
+    """
+    is_last = {*voters(session.backend.parsed()), *session.backend.client().state().members} == {name}
+    before = session.agree, session.force
+    session.agree, session.force = True, False
+    try:
+        if not is_last:
+            _check_evacuation(session, [name])
+        if session.dry_run:
+            session.info("the cluster would be dissolved" if is_last else f"{name} would leave the cluster")
+        elif is_last:
+            evacuate_node(session, name, force=False)
+            leave_cluster(NodeDirectories.from_environment())
+            session.info(f"{name} was the last node: the cluster is dissolved")
+        else:
+            leave(session, [])
+    except Failure as error:
+        hint = "stop the resources first" if is_last else "use 'crm cluster leave -F'"
+        details = (*error.details, f"  For the local node, -F skips no check: {hint}.")
+        raise CommandError(error.text, details, error.rc) from None
+    finally:
+        session.agree, session.force = before
 
 
 def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], list[str]]:
@@ -112,7 +166,7 @@ def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], 
     if not state.quorate:
         raise CommandError("this node has no quorum, so its node list may be outdated: nothing was removed")
     configured = {*copy.all_node_names(), *(name for name in names if copy.find_node(name) is not None)}
-    present = {*configured, *state.members, *_nodes_of_stack()}
+    present = {*configured, *state.members, *nodes_of_stack()}
     for name in names:
         if name == state.node:
             raise CommandError(f"'{name}' is the local node: run 'crm cluster leave' to remove it")
@@ -122,7 +176,7 @@ def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], 
     return names, [name for name in names if name not in configured]
 
 
-def _nodes_of_stack() -> list[str]:
+def nodes_of_stack() -> list[str]:
     """Return the nodes in the local corosync.conf or ha.cf."""
     if local_corosync.is_engine():
         with local_corosync.conf_errors_as_failure():
@@ -148,7 +202,7 @@ def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
 def _check(session: ShellSession, names: list[str], force: bool) -> None:
     """Check that nodes can be removed, before changing anything.
 
-    Reject unknown nodes, the local node, the last node and nodes that run resources.
+    Reject unknown nodes, the local node, the last node and nodes whose resources cannot move.
     """
     copy = read_copy(session.backend)
     for name in names:
@@ -163,11 +217,29 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
     if force:
         return
     refuse_loss_of_fencing(session.backend.parsed(), names)
+    _check_evacuation(session, names)
+
+
+def _check_evacuation(session: ShellSession, names: list[str]) -> None:
+    """Raise CommandError unless the nodes' resources can be moved without losing a service or data."""
     cib = session.read_cib()
-    used = [f"{name} ({', '.join(found)})" for name in names if (found := running_on(cib, name))]
-    if used:
-        text = f"resources are running on {', '.join(used)}: run 'crm node standby {names[0]}' to move them"
-        raise CommandError(f"{text}, or use --force to stop them there and remove the node anyway")
+    used = {name: found for name in names if (found := running_on(cib, name))}
+    if not used:
+        return
+    risks: tuple[str, ...] = ()
+    if all(is_local_node(name) or _is_removable_via_cluster(session, name) for name in used):
+        online = [name for name in names if node_is_online(cib, name)]
+        evidence = gather(session.backend)
+        risks = tuple(evacuation_risks(session.backend.parsed(), evidence, online, int(time.time())))
+        if not risks:
+            return
+    places = ", ".join(f"{name} ({', '.join(found)})" for name, found in used.items())
+    if risks:
+        text = f"the resources on {places} cannot move safely: move or stop them first"
+    else:
+        text = f"resources are running on {places}: run 'crm node standby {next(iter(used))}' to move them"
+    details = tuple(f"  {risk}" for risk in risks)
+    raise CommandError(f"{text}, or use --force to stop them there and remove the node anyway", details)
 
 
 def _remove(session: ShellSession, name: str, force: bool) -> None:
@@ -290,7 +362,8 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     _wait_until_gone(session, name, LEAVE_S_MAX)
     # Move ha.cf aside, or the node would rejoin at its next boot.
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
-    aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
+    paths = retired_paths(NodeDirectories.from_environment(), on_corosync=on_corosync)
+    aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, *map(str, paths)], FILE_S_MAX)[0]
     if aside.code:
         session.warning(
             f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, "

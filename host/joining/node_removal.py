@@ -3,24 +3,43 @@
 from __future__ import annotations
 
 import shutil
+from pathlib import Path
 
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from heartbeat.corosync.config_files import CONF, KEY
 from host.corosync import local_corosync, service_control
+from host.corosync.quorum_device import DATABASE
 from host.install.system_setup import release
 from host.joining import node_service_control, remoted_control
-from host.joining.config_file_transfer import HA_CF
+from host.joining.config_file_transfer import AUTHKEYS, HA_CF
 from ipc.files.node_directories import NodeDirectories
 
 REMOVED = ".removed"
 """The suffix for retired configuration files. Renaming ha.cf prevents a start but keeps the file for reference."""
+RING_STATE = Path("/var/lib/corosync")
+RING_STATE_FILES = ("ringid_*", "ev_tracking")
+"""Corosync's last ring number and highest expected votes, which do not apply to another cluster."""
+
+
+def retired_paths(directories: NodeDirectories, *, on_corosync: bool) -> list[Path]:
+    """Return the paths besides ha.cf that are renamed on a removed node.
+
+    With its old CIB in place, commands such as `crm cluster stop --all` would still act on the former cluster.
+    """
+    own = [directories.config / AUTHKEYS, directories.cib, directories.state / "pengine"]
+    return [CONF, KEY, DATABASE, *own] if on_corosync else own
+
+
+def _retire(path: Path) -> None:
+    if path.exists():
+        kept = path.with_name(path.name + REMOVED)
+        shutil.rmtree(kept, ignore_errors=True)  # Left by an earlier removal.
+        path.rename(kept)
 
 
 def deconfigure(directories: NodeDirectories) -> None:
     """Deconfigure a stopped node so that it cannot rejoin automatically. Raises Failure and OSError."""
-    ha_cf = directories.config / HA_CF
-    if ha_cf.exists():
-        ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
+    _retire(directories.config / HA_CF)
     if (directories.config / DIRECTORY).exists():  # These certificates could still control remote nodes.
         shutil.rmtree(directories.config / DIRECTORY)
     node_service_control.enable(wanted=False)
@@ -36,12 +55,16 @@ def leave_cluster(directories: NodeDirectories) -> None:
     node_service_control.stop()
     if on_corosync:
         service_control.stop()
-        for path in (CONF, KEY):
-            if path.exists():
-                path.rename(path.with_name(path.name + REMOVED))
-    deconfigure(directories)
-    if on_corosync:
-        service_control.disable_units()
+    try:
+        for path in (directories.config / HA_CF, *retired_paths(directories, on_corosync=on_corosync)):
+            _retire(path)
+        for pattern in RING_STATE_FILES if on_corosync else ():
+            for path in RING_STATE.glob(pattern):
+                path.unlink()
+    finally:
+        deconfigure(directories)
+        if on_corosync:
+            service_control.disable_units()
 
 
 def deconfigure_remote(directories: NodeDirectories) -> None:

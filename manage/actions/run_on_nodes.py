@@ -25,7 +25,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import Backend, BackendError, FileBackend
 
-_CONNECT_S_MAX = 10
+CONNECT_S_MAX = 10
 _REFUSED = 255
 """The exit status of ssh when it could not run the command."""
 PARALLEL_NODES_MAX = 16
@@ -64,7 +64,7 @@ def is_local_node(node: str) -> bool:
 def over_ssh(node: str, command: Sequence[str], user: str = "", options: Sequence[str] = ()) -> list[str]:
     """Return the ssh argument list that runs a command on another node without a password prompt."""
     login = ("-l", user) if user else ()
-    settings = ("-o", "BatchMode=yes", "-o", f"ConnectTimeout={_CONNECT_S_MAX}")
+    settings = ("-o", "BatchMode=yes", "-o", f"ConnectTimeout={CONNECT_S_MAX}")
     return ["ssh", *settings, *login, *options, "--", node, shlex.join(command)]
 
 
@@ -143,12 +143,16 @@ def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout
 
 def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> NodeResult:
     here = is_local_node(node)
-    whole = list(command) if here else over_ssh(node, command)
+    return run_process(node, command if here else over_ssh(node, command), timeout_s, given, is_ssh=not here)
+
+
+def run_process(node: str, command: Sequence[str], timeout_s: float, given: bytes, *, is_ssh: bool) -> NodeResult:
+    """Run a local process, which may be ssh, and return its outcome as the result for `node`."""
     try:
-        done = subprocess.run(whole, input=given, capture_output=True, timeout=timeout_s, check=False)
+        done = subprocess.run(command, input=given, capture_output=True, timeout=timeout_s, check=False)
     except FileNotFoundError as error:
         return NodeResult(node, _REFUSED, "", f"{error.filename} is not installed here", reached=False)
     except subprocess.TimeoutExpired:
         return NodeResult(node, _REFUSED, "", f"no answer within {timeout_s:.0f} s", reached=False)
     out, err = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
-    return NodeResult(node, done.returncode, out, err, reached=here or done.returncode != _REFUSED)
+    return NodeResult(node, done.returncode, out, err, reached=not is_ssh or done.returncode != _REFUSED)

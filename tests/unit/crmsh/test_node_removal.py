@@ -18,6 +18,7 @@ HEARTBEAT = '#!/bin/sh\n[ "$NODE" != gamma ] || { echo "vip did not stop" >&2; e
 def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Alpha runs resources, beta and gamma are down."""
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path / "ha.d"))
+    monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path / "ha.d/state"))
     monkeypatch.setenv("LOG", str(tmp_path / "log"))
     for name in ("alpha", "beta", "gamma"):
         (tmp_path / name / "ha.d").mkdir(parents=True)

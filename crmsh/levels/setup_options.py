@@ -1,0 +1,75 @@
+"""The options that `crm cluster init` and `join` share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+from crmsh.levels.command_framework import YES, CommandError, ShellSession
+from crmsh.levels.confirmations import FORCE, can_prompt
+from heartbeat.config.ha_cf_values import BadValue
+from manage.actions.ssh_logins import SshLogins, ssh_logins
+from manage.common.option_parser import REQUIRED, Option, Parsed
+
+Value = TypeVar("Value")
+QUIET = ("-q", "--quiet")
+COMMON = (
+    Option("yes", YES),
+    Option("force", FORCE),
+    Option("quiet", QUIET),
+    Option("agent", ("--use-ssh-agent",)),
+    Option("no_agent", ("--no-use-ssh-agent",)),
+)
+INTERFACE = Option("interface", ("-i", "--interface"), value=REQUIRED)
+_NO_KEYS = "no ssh keys are distributed. Commands that use ssh work with your own keys, such as from 'ssh-copy-id'"
+_ONE_STEP = "a node is configured and started in one step, so that a failure can be rolled back. Omit the stage"
+_UNSUPPORTED_STAGES = {
+    "ssh": _NO_KEYS,
+    "ssh_merge": _NO_KEYS,
+    "csync2": "the cluster distributes its own files. Use 'crm cluster copy' for other files",
+    "corosync": _ONE_STEP,
+    "cluster": _ONE_STEP,
+}
+
+
+def reject_unsupported_stage(command: str, word: str) -> None:
+    """Raise CommandError with the alternative if `word` is a stage that only crmsh has."""
+    if word in _UNSUPPORTED_STAGES:
+        raise CommandError(f"{command}: the stage '{word}' is not supported: {_UNSUPPORTED_STAGES[word]}")
+
+
+def reject_empty_values(command: str, known: Collection[Option], options: Parsed) -> None:
+    """Raise CommandError if a value is blank, as from an unset shell variable."""
+    for option in known:
+        if option.value == REQUIRED and not all(map(str.strip, options.all(option.key))):
+            raise CommandError(f"{command}: {option.names[0]} needs a value")
+
+
+def reject_options(command: str, unusable: Collection[Option], options: Parsed, context: str) -> None:
+    """Raise CommandError if one of the `unusable` options was given."""
+    for option in unusable:
+        if options.has(option.key):
+            raise CommandError(f"{command}: {option.names[0]} cannot be used with {context}")
+
+
+def converted(option: str, word: str, convert: Callable[[str], Value]) -> Value:
+    """Return the converted value of an option. Raise CommandError if `convert` raises BadValue."""
+    try:
+        return convert(word)
+    except BadValue as error:
+        raise CommandError(f"{option} '{word}': expected {error.expected}") from None
+
+
+@contextmanager
+def applied(session: ShellSession, options: Parsed) -> Iterator[SshLogins]:
+    """Apply the `COMMON` options for one command, and provide its ssh connections."""
+    before = session.agree, session.force, session.quiet
+    session.agree |= options.has("yes")
+    session.force |= options.has("force")
+    session.quiet |= options.has("quiet")
+    try:
+        with ssh_logins(can_prompt=can_prompt(session), use_agent=not options.has("no_agent")) as logins:
+            yield logins
+    finally:
+        session.agree, session.force, session.quiet = before
