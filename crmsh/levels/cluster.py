@@ -23,7 +23,7 @@ from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.actions.edit_configuration import set_property
-from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, put_file, run_on
+from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, run_on
 from manage.cib_backend import BackendError
 from manage.text_diff import differences
 
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
         cluster_health,
         cluster_info,
         cluster_init,
+        cluster_init_options,
         cluster_join,
         cluster_leave,
         cluster_lock,
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
     from crmsh.shell import value_completion
     from host.corosync import local_corosync as corosync_here
     from host.corosync import service_control as corosync_processes
+    from manage.actions import copy_to_nodes
 else:
     cluster_adopt = on_demand("crmsh.levels.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
@@ -61,6 +63,7 @@ else:
     cluster_health = on_demand("crmsh.levels.cluster_health")
     cluster_info = on_demand("crmsh.levels.cluster_info")
     cluster_init = on_demand("crmsh.levels.cluster_init")
+    cluster_init_options = on_demand("crmsh.levels.cluster_init_options")
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
     cluster_lock = on_demand("crmsh.levels.cluster_lock")
@@ -69,6 +72,7 @@ else:
     cluster_rolling_restart = on_demand("crmsh.levels.cluster_rolling_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
+    copy_to_nodes = on_demand("manage.actions.copy_to_nodes")
     corosync_here = on_demand("host.corosync.local_corosync")
     corosync_processes = on_demand("host.corosync.service_control")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
@@ -231,7 +235,13 @@ def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
     """
     if arguments != ["--all"]:
         return arguments
-    return known_nodes(session.backend)
+    try:
+        return known_nodes(session.backend)
+    except BackendError:
+        # A stopped node may have no CIB yet.
+        if session.backend.live and cluster_join.has_cluster() and (nodes := node_removal.nodes_of_stack()):
+            return nodes
+        raise
 
 
 def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
@@ -259,15 +269,11 @@ def run_command(session: ShellSession, arguments: list[str]) -> None:
 
 
 def copy_file(session: ShellSession, arguments: list[str]) -> None:
-    """Copy a local file to other nodes."""
+    """Copy a local file or directory to other nodes."""
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
-    try:
-        content, mode = read_whole(name), Path(name).stat().st_mode & 0o777
-    except OSError as error:
-        raise CommandError(f"cannot read {name}: {error.strerror}") from None
     refused = []
-    results = put_file(nodes, name, content, mode, COMMAND_TIMEOUT_S)
+    results = copy_to_nodes.copy_path(nodes, Path(name), COMMAND_TIMEOUT_S)
     session.report(NodeResults(results))
     for ran in results:
         if ran.code:
@@ -367,14 +373,14 @@ LEVEL = Level(
     name="cluster",
     summary="set up, start, stop and check the cluster",
     commands=commands(
-        Command("init", _serialized("init", cluster_init.init, "qdevice"),
-                "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [OPTION…]",
-                "create a new cluster on this machine", complete=value_completion.new_cluster,
+        Command("init", cluster_init.init,
+                "init [-y] [-F] [-n NAME] [-i NETWORK]… [-N HOST]… [OPTION…] [STAGE]",
+                "create a new cluster on this machine", complete=cluster_init_options.complete,
                 example="init -y -n shop -i eth0"),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
                 "invite a new node and print its join command", arguments=("--remote|--guest|--valid|--withdraw",),
                 repeat=True, example="add n3"),
-        Command("join", cluster_join.join, "join [-y] [--if-needed] [--standby] {ADDRESS TOKEN|--token-file FILE}",
+        Command("join", cluster_join.join, "join [-y] [OPTION…] {ADDRESS TOKEN|--token-file FILE|-c HOST}",
                 "join this machine to an existing cluster", example='join 10.0.0.1 "$TOKEN"'),
         Command("info", cluster_info.info, "info", "show which cluster this machine belongs to", maximum=0,
                 example="info"),
@@ -435,7 +441,7 @@ LEVEL = Level(
                 example="fence-test"),
         Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a shell command on all nodes", minimum=1,
                 arguments=("", "node"), repeat=True, example="run 'uptime'"),
-        Command("copy", copy_file, "copy FILE [NODE…]", "copy a file to other nodes", minimum=1,
+        Command("copy", copy_file, "copy PATH [NODE…]", "copy a file or directory to other nodes", minimum=1,
                 arguments=("file", "node"), repeat=True, example="copy /etc/ha.d/ha.cf"),
         Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "compare a file with its copies on other nodes",
                 minimum=1, arguments=("file", "node"), repeat=True, example="diff /etc/ha.d/ha.cf"),

@@ -6,15 +6,25 @@ import os
 import re
 import signal
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
-from cib.configuration import nodes
+from cib.configuration import cluster_options, nodes
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
+from crmsh.levels import cluster_firewalld
 from crmsh.levels.cluster_info import machine_setup
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node, report_joined
 from crmsh.levels.command_framework import CommandError, ShellSession
-from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
+from crmsh.levels.confirmations import can_prompt, require_live_cib
+from crmsh.levels.setup_options import (
+    COMMON,
+    INTERFACE,
+    applied,
+    converted,
+    reject_empty_values,
+    reject_options,
+    reject_unsupported_stage,
+)
 from crmsh.levels.unattended_setup import IF_NEEDED, JoinCommand, SetupResult, read_secret_line, report_unchanged
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
 from heartbeat.corosync import config_files
@@ -27,7 +37,7 @@ from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import PORT_DEFAULT, InviterConnection, JoinRefused, NotTrusted, connect
 from host.joining.host_facts import other_software, remote_port_conflicts
 from host.joining.invitation import Kind
-from host.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, invite, withdraw
+from host.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, VALID_MIN_OVER_SSH, invite, withdraw
 from host.joining.join_checks import about_name
 from host.joining.member_admission import MemberAdmission
 from host.joining.messages import Finding, RemoteOffer
@@ -37,6 +47,7 @@ from host.joining.remote_node_client import join_as_remote
 from host.joining.repeated_join import confirm_membership, is_used_token, remember_token
 from host.joining.token import InvalidToken, JoinToken
 from ipc.files.node_directories import NodeDirectories
+from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.cib_backend import BackendError
 from manage.common.option_parser import REQUIRED, Option, Parsed, parse
 
@@ -44,7 +55,9 @@ VALID = "--valid"
 _WITHDRAW = "--withdraw"
 _KINDS: dict[str, Kind] = {"--remote": "remote", "--guest": "guest"}
 _USAGE = "usage: add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]"
+_CLUSTER_NODE = Option("cluster_node", ("-c", "--cluster-node"), value=REQUIRED)
 _JOIN_OPTIONS = (
+    INTERFACE,
     Option("if_needed", (IF_NEEDED,)),
     Option("standby", ("--standby",)),
     Option("token_file", ("--token-file",), value=REQUIRED),
@@ -199,12 +212,26 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
         session.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
 
 
-@with_confirmation_flags
 def join(session: ShellSession, arguments: list[str]) -> None:
     """Add this machine to an existing cluster, using a join token printed by `crm cluster add`."""
     require_live_cib(session)
-    options = parse(_JOIN_OPTIONS, arguments)
-    where, token = _read_invitation(session, options)
+    known = (*COMMON, _CLUSTER_NODE, *_JOIN_OPTIONS)
+    options = parse(known, arguments)
+    reject_empty_values("join", known, options)
+    # With --token-file, a single word is an address.
+    stage = "" if options.has("token_file") else " ".join(options.words)
+    reject_unsupported_stage("join", stage)
+    with applied(session, options) as logins:
+        if stage == cluster_firewalld.STAGE:
+            reject_options("join", _JOIN_OPTIONS, options, f"the stage '{stage}'")
+            cluster_firewalld.set_up(session)
+        elif options.has("cluster_node"):
+            _use_invitation(session, options, *_fetch_invitation(options, logins))
+        else:
+            _use_invitation(session, options, *_read_invitation(session, options))
+
+
+def _use_invitation(session: ShellSession, options: Parsed, where: tuple[str, int], token: JoinToken) -> None:
     directories, here = NodeDirectories.from_environment(), os.uname().nodename
     entrance, standby = JoinFiles(directories), options.has("standby")
     if entrance.is_open and not session.dry_run and has_joined(session.backend, here):
@@ -225,9 +252,10 @@ def join(session: ShellSession, arguments: list[str]) -> None:
         refuse_running(session)
     nothing = f"{here} has not joined, and nothing was changed"
     refuse_findings(session, [*about_name(here), *other_software(but_corosync=True)], nothing)
+    cluster_firewalld.print_hint(session)
     with _connected(where, token, nothing) as inviting:
         session.info("comparing this machine with the cluster nodes and testing the network")
-        examined = examine(inviting, token, session.info)
+        examined = examine(inviting, token, session.info, options.all("interface"))
         welcome, offer = examined.welcome, examined.welcome.remote
         if standby and not welcome.voters:
             text = f"the Pacekeeper version on {welcome.machine.name} does not support --standby"
@@ -245,9 +273,33 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     finish(session, entrance)
     if offer is not None:
         report_joined(session, offer, welcome.cluster or "the cluster")
+    else:
+        _warn_about_ignored_quorum(session)
     if standby:
         name = offer.node if offer else here
         session.info(f"{name} is in standby: run 'crm node online {name}' on a cluster node to let it run resources")
+
+
+def _warn_about_ignored_quorum(session: ShellSession) -> None:
+    """Warn about `no-quorum-policy=ignore`, which crmsh would delete at a join."""
+    with suppress(BackendError):
+        if cluster_options(session.backend.parsed()).values.get("no-quorum-policy") == "ignore":
+            session.warning(
+                "no-quorum-policy=ignore lets every network partition run resources, and two nodes do not need it: "
+                "run 'crm configure property no-quorum-policy=stop'"
+            )
+
+
+def _fetch_invitation(options: Parsed, logins: SshLogins) -> tuple[tuple[str, int], JoinToken]:
+    """Run `crm cluster add` on a cluster node over ssh, and return the invitation's endpoint and token."""
+    if options.words or options.has("token_file"):
+        raise CommandError("join: -c obtains its own invitation, so it cannot be used with an address or a token")
+    login = converted("-c", options.get("cluster_node"), parse_login)
+    script = f'pacekeeper crm cluster add "$1" {VALID} {VALID_MIN_OVER_SSH}'
+    line = logins.output(login, "create an invitation", script, os.uname().nodename).strip()
+    if (command := _JOIN_COMMAND.fullmatch(line)) is None:
+        raise CommandError(f"'crm cluster add' printed no join command on {login.host}: run it there for details")
+    return parse_endpoint(command[1]), _token(command[2])
 
 
 def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str, int], JoinToken]:
@@ -258,7 +310,8 @@ def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str,
     words = options.words
     if len(words) not in ((0, 1) if options.has("token_file") else (2,)):
         raise CommandError(
-            "join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node, or --token-file FILE"
+            "join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node, "
+            "--token-file FILE or -c HOST"
         )
     if len(words) == 2:
         return parse_endpoint(words[0]), _token(words[1])

@@ -9,8 +9,6 @@ from cib.tree.xml import Element, children, descendants
 from crmsh.levels.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import source
 from crmsh.shell.object_completion import KnownOption, known_options
-from host.joining.host_facts import interfaces
-from host.joining.interface_matching import networks
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import agent_types, read_metadata
 from manage.configuration.sections import RESOURCES
@@ -189,22 +187,3 @@ def fencing_parameter(session: ShellSession, before: list[str], text: str) -> li
     ]
     nodes = fenceable_nodes(session.copy.document)
     return names if colon else [*names, *(Completion(f"{each}:", is_begun=True) for each in nodes)]
-
-
-def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[Completion]:
-    """Return tab completions for `cluster init`: its options, or this machine's networks as option values."""
-    if before and before[-1] in ("-i", "--interface"):
-        return [Completion(each.device, f"{each.address}/{each.prefix}") for each in networks(list(interfaces()))]
-    if before[-1:] == ["--engine"]:
-        return [Completion("heartbeat", "the native stack"), Completion("corosync", "for cluster filesystems")]
-    if "qdevice" in before:
-        options = ("--qnetd-hostname", "--qdevice-port", "--qdevice-algo", "--qdevice-tie-breaker", "--qdevice-tls")
-        return [] if before[-1] in options else [Completion(option) for option in options]
-    return [
-        Completion("-y", "do not prompt"),
-        Completion("-n", "name"),
-        Completion("-i", "network"),
-        *map(Completion, ("--valid", "--if-needed", "--deadtime", "--node", "--key-file")),
-        Completion("--engine", "the cluster stack"),
-        *([] if before else [Completion("qdevice", "add a Corosync quorum device")]),
-    ]

@@ -22,12 +22,13 @@ from heartbeat.config.corosync_nodes import ListedNode, number
 from heartbeat.config.corosync_nodes import listed as listed
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
-from heartbeat.ip_addresses import parsed
+from heartbeat.ip_addresses import is_ipv6, parsed
 from ipc.system.linux_distribution import this_family
 
 PORT_DEFAULT = 5405
 """The default UDP port of link 0. Each further link uses the next port."""
 KEY_BYTES = 256
+TRANSPORTS = ("knet", "udpu", "udp")
 _ID_MAX = 65535
 """The highest node ID that knet supports."""
 _NEW = """\
@@ -70,6 +71,15 @@ def new_conf(cluster: str, node: str, addresses: Sequence[str], writer: str = "c
     text = _NEW.format(writer=writer, token=TOKEN_MS_DEFAULT, log=this_family().corosync_log)
     text = with_value(text, "totem.cluster_name", ring_name(cluster))
     return with_node(text, node, dict(enumerate(addresses)))
+
+
+def with_transport(text: str, transport: str) -> str:
+    """Return corosync.conf with the given transport. Only knet supports encryption."""
+    if transport != "knet":
+        text = with_value(with_value(text, "totem.crypto_cipher", "none"), "totem.crypto_hash", "none")
+        if any(map(is_ipv6, parse(text).all("nodelist.node.ring0_addr"))):
+            text = with_value(text, "totem.ip_version", "ipv6")
+    return with_value(text, "totem.transport", transport)
 
 
 def ring_name(cluster: str) -> str:

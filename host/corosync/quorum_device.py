@@ -1,11 +1,10 @@
 """Sets up a quorum device: corosync-qnetd on a third machine, which votes for one side of a network partition.
 
-Sources: corosync-qdevice(8), corosync-qdevice-net-certutil(8), corosync-qnetd-certutil(8).
+Sources: corosync-qdevice(8), corosync-qdevice-net-certutil(8).
 """
 
 from __future__ import annotations
 
-import base64
 import shutil
 import socket
 import tempfile
@@ -17,29 +16,16 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import parse, with_value, without_section
 from heartbeat.corosync.config_files import DIRECTORY
 from host.corosync import local_corosync, node_list
+from host.corosync.qnetd_server import PORT_DEFAULT, QnetdServer
 from ipc import exit_codes
-from manage.actions.run_on_nodes import command_error_text, is_local_node, put_file, run_on
+from manage.actions.run_on_nodes import command_error_text, is_local_node, put_file
 from manage.common.tool_error import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
 """The NSS database with the cluster's client certificate, which all nodes share."""
-PORT_DEFAULT = 5403
 _IMPORTED = "qdevice-net-node.p12"
 """A file that exists once the signed certificate has been imported."""
 _CERTUTIL = "corosync-qdevice-net-certutil"
-_QNETD_DATABASE = "/etc/corosync/qnetd/nssdb"
-_AUTHORITY = f"""\
-set -e
-command -v corosync-qnetd-certutil >/dev/null || {{ echo 'the package corosync-qnetd is not installed' >&2; exit 1; }}
-[ -e {_QNETD_DATABASE}/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null
-cat {_QNETD_DATABASE}/qnetd-cacert.crt
-"""
-_SIGNING = f"""\
-set -e
-request=$(mktemp); trap 'rm -f "$request"' EXIT; cat >"$request"
-corosync-qnetd-certutil -s -c "$request" -n "$1" >/dev/null
-base64 "{_QNETD_DATABASE}/cluster-$1.crt"
-"""
 _STEP_S, _CONNECT_S = 120.0, 5.0
 
 
@@ -51,6 +37,8 @@ class Device(Struct, frozen=True):
     algorithm: str = "ffsplit"
     tie_breaker: str = "lowest"
     tls: str = "on"
+    heuristics: tuple[str, ...] = ()
+    heuristics_mode: str = "sync"
 
 
 def with_device(text: str, device: Device) -> str:
@@ -58,6 +46,9 @@ def with_device(text: str, device: Device) -> str:
     values = {"model": "net"} | ({"votes": "1"} if device.algorithm == "ffsplit" else {})
     values |= {"net.host": device.host, "net.port": str(device.port), "net.algorithm": device.algorithm}
     values |= {"net.tie_breaker": device.tie_breaker, "net.tls": device.tls}
+    if device.heuristics:
+        values["heuristics.mode"] = device.heuristics_mode
+        values |= {f"heuristics.exec_{number}": command for number, command in enumerate(device.heuristics, 1)}
     text = _without_sections(text)
     for path, value in values.items():
         text = with_value(text, f"quorum.device.{path}", value)
@@ -89,17 +80,16 @@ def has_certificate() -> bool:
     return (DATABASE / _IMPORTED).exists()
 
 
-def fetch_certificate(host: str, cluster: str) -> None:
-    """Obtain a signed client certificate from the qnetd host, using ssh as root. Raises Failure."""
-    authority = _run_on_qnetd_host(host, _AUTHORITY)
+def fetch_certificate(server: QnetdServer, cluster: str) -> None:
+    """Obtain a signed client certificate from the qnetd server. Raises Failure."""
+    authority = server.authority()
     shutil.rmtree(DATABASE, ignore_errors=True)  # Clean up after an interrupted attempt.
     with tempfile.TemporaryDirectory() as directory:
         given = Path(directory, "given.crt")
         given.write_text(authority, encoding="ascii")
         _certutil("-i", "-c", str(given))
         _certutil("-r", "-n", cluster)
-        signed = _run_on_qnetd_host(host, _SIGNING, cluster, given=(DATABASE / "qdevice-net-node.crq").read_bytes())
-        given.write_bytes(base64.b64decode(signed))
+        given.write_bytes(server.sign(cluster, (DATABASE / "qdevice-net-node.crq").read_bytes()))
         _certutil("-M", "-c", str(given))
 
 
@@ -110,19 +100,6 @@ def share_certificate(members: Sequence[str]) -> None:
         for ran in put_file(others, str(path), path.read_bytes(), 0o600, _STEP_S):
             if ran.code:
                 raise Failure(exit_codes.ERROR, f"cannot copy {path} to {ran.node}: {command_error_text(ran)}")
-
-
-def _run_on_qnetd_host(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
-    (ran,) = run_on([host], ["sh", "-c", script, "sh", *arguments], _STEP_S, given, by_ssh=True)
-    if ran.code:
-        text = (
-            f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: "
-            f"{command_error_text(ran)}"
-        )
-        raise Failure(
-            exit_codes.ERROR, text, ("  To set up the certificate manually, see 'crm help manual corosync'.",)
-        )
-    return ran.out
 
 
 def _certutil(*arguments: str) -> None:

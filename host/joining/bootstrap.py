@@ -26,12 +26,18 @@ _POLL_S = 0.1
 
 
 def create_cluster(
-    backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0
+    backend: Backend,
+    entrance: JoinFiles,
+    links: Sequence[Interface],
+    name: str,
+    engine: Engine,
+    deadtime_s: int = 0,
+    transport: str = "knet",
 ) -> None:
     """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
-    start_node(entrance, first_files(links, name, engine, deadtime_s), engine)
+    start_node(entrance, first_files(links, name, engine, deadtime_s, transport), engine)
     try:
-        _wait_until_it_runs(backend)
+        wait_until_it_runs(backend)
         edit(backend, lambda copy: add_initial_settings(copy, name))
     except BaseException:
         roll_back_join(entrance)
@@ -52,11 +58,15 @@ def start_node(entrance: JoinFiles, files: Sequence[File], engine: Engine) -> No
         raise
 
 
-def first_files(links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0) -> list[File]:
+def first_files(
+    links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0, transport: str = "knet"
+) -> list[File]:
     """Return the configuration files of a new cluster, with new keys. A `deadtime_s` of 0 selects the default."""
     key = os.urandom(SECRET_BYTES)
     if engine == "corosync":
-        return node_files(initial_config.ha_cf_on_corosync(), key) + corosync_join.first_files(name, links, deadtime_s)
+        return node_files(initial_config.ha_cf_on_corosync(), key) + corosync_join.first_files(
+            name, links, deadtime_s, transport
+        )
     ha_cf = initial_config.ha_cf(os.uname().nodename, links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
     return node_files(ha_cf, key)
 
@@ -81,7 +91,7 @@ def add_initial_settings(copy: WorkingCopy, name: str) -> None:
     load_objects(copy, [parse_line(line) for line in lines], "update")
 
 
-def _wait_until_it_runs(backend: Backend) -> None:
+def wait_until_it_runs(backend: Backend) -> None:
     """Wait until there is a DC with quorum. Raises Failure on timeout."""
     until = time.monotonic() + RUNS_S_MAX
     while True:

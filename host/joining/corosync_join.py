@@ -26,12 +26,12 @@ from manage.common.tool_error import Failure
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
-def first_files(cluster: str, links: Sequence[Interface], token_s: int) -> list[File]:
+def first_files(cluster: str, links: Sequence[Interface], token_s: int, transport: str) -> list[File]:
     """Return the files for a new Corosync cluster: corosync.conf, the key, and the file that records the
     cluster stack.
     """
     conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
-    return new_files(conf, os.urandom(node_list.KEY_BYTES), token_s)
+    return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), token_s)
 
 
 def new_files(conf: str, key: bytes, token_s: int) -> list[File]:

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ipaddress import ip_interface
 from pathlib import Path
 
-from heartbeat.ip_addresses import is_link_local
+from heartbeat.ip_addresses import is_link_local, is_loopback
 from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.corosync.local_corosync import real_program
 from host.install.pacemaker_detection import is_pacekeeper_tool
@@ -77,6 +77,12 @@ def addresses_of(name: str) -> tuple[str, ...]:
         return tuple(look_up(name))
     except (OSError, UnicodeError):
         return ()
+
+
+def is_this_machine(host: str) -> bool:
+    """Return whether a host name or address refers to this machine."""
+    own = {each.address for each in interfaces()}
+    return host == os.uname().nodename or any(each in own or is_loopback(each) for each in addresses_of(host))
 
 
 def other_software(

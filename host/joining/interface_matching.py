@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.links import Bcast, Link, Mcast, Ucast
-from heartbeat.ip_addresses import is_ipv6, is_link_local, parsed
+from heartbeat.ip_addresses import canonical_address, is_ipv6, is_link_local, parsed
 from host.joining.messages import Interface, LinkOffer
 
 _DEVICES_AFTER = re.compile(r"^(\s*(bcast|udp|mcast6?|ucast6?)\s+)([^#]*)", re.IGNORECASE)
@@ -59,6 +59,15 @@ def interface_for(link: LinkOffer, interfaces: Sequence[Interface], source: str,
     if not found and is_ipv6(source) and not is_link_local(source):
         found = [each for each in interfaces if parsed(source) in each.network]
     return next(iter(found), None)
+
+
+def find_interface(word: str, interfaces: Sequence[Interface]) -> Interface | None:
+    """Return the first interface that has the given name, address or network."""
+    address = canonical_address(word)
+    for each in interfaces:
+        if word in (each.device, str(each.network)) or address in (each.address, str(each.network.network_address)):
+            return each
+    return None
 
 
 def networks(interfaces: Sequence[Interface]) -> list[Interface]:

@@ -18,6 +18,8 @@ from ipc.files.node_directories import NodeDirectories
 from manage.common.tool_error import Failure
 
 VALID_MIN = 15
+VALID_MIN_OVER_SSH = 5
+"""The validity of an invitation that is used at once."""
 VALID_MIN_MAX = 24 * 60
 
 

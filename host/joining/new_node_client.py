@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from ipaddress import ip_address
 
 from msgspec import Struct
 
 from crmd.client import ClientError
 from crmd.remote_access.remote_node_certificates import is_remote_machine
-from heartbeat.ip_addresses import is_link_local, without_zone, zone_of
+from heartbeat.ip_addresses import is_ipv6, is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
 from host.corosync import service_control
 from host.install.system_setup import release_unit
@@ -18,7 +19,7 @@ from host.joining import node_service_control, remoted_control
 from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import ClusterBusy, InviterConnection
 from host.joining.host_facts import addresses_of, this_machine
-from host.joining.interface_matching import interface_for, with_interface_names
+from host.joining.interface_matching import find_interface, interface_for, with_interface_names
 from host.joining.inviting_node_session import MEMBER_S, ends_of
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
 from host.joining.link_check import PathTest, headers_bytes
@@ -57,9 +58,12 @@ class JoinFindings(Struct, frozen=True):
     """The local interface for each link of the cluster."""
 
 
-def examine(host: InviterConnection, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
+def examine(
+    host: InviterConnection, token: JoinToken, tell: Callable[[str], None], networks: Sequence[str] = ()
+) -> JoinFindings:
     """Send the join token to the inviting node, and run the checks that precede a join.
 
+    `networks` selects the local interface for each link. By default, the routing table decides.
     Raises `JoinRefused`, Failure, OSError or ValueError.
     """
     announced = ""
@@ -74,11 +78,33 @@ def examine(host: InviterConnection, token: JoinToken, tell: Callable[[str], Non
             announced = str(holder)
     travelled_ms = round((time.monotonic() - begun) * 1000)
     if welcome.remote is not None:
+        if networks:
+            raise Failure(exit_codes.USAGE, "-i cannot be used for a remote node, which has no cluster links")
         differences = (*about_versions(here, welcome.machine), *about_clocks(here, welcome.machine, travelled_ms))
         return JoinFindings(welcome, (*welcome.findings, *differences), ())
-    interfaces = _interfaces(here, welcome, host.address)
+    interfaces = _selected(here, welcome, networks) if networks else _interfaces(here, welcome, host.address)
     findings = (*welcome.findings, *_about(here, welcome, travelled_ms), *_try_paths(host, here, welcome, interfaces))
     return JoinFindings(welcome, findings, interfaces)
+
+
+def _selected(here: Machine, welcome: Welcome, networks: Sequence[str]) -> tuple[Interface, ...]:
+    """Return the interfaces that the user named, one for each cluster link. Raises Failure."""
+    if len(networks) != len(welcome.links):
+        links = ", ".join(f"{link.address}/{link.prefix}" for link in welcome.links)
+        raise Failure(exit_codes.CONFIG, f"expected one -i for each link of {welcome.machine.name} ({links}), or none")
+    found: list[Interface] = []
+    for word, link in zip(networks, welcome.links, strict=True):
+        kind = is_ipv6(link.address), is_link_local(link.address)
+        usable = [each for each in here.interfaces if (is_ipv6(each.address), is_link_local(each.address)) == kind]
+        # An interface in another network may pass the connection test by way of another link.
+        usable = [each for each in usable if ip_address(link.address) in each.network] or usable
+        if (interface := find_interface(word, usable)) is None:
+            expected = ", ".join(f"{each.device} ({each.address})" for each in usable) or "an address of that family"
+            raise Failure(
+                exit_codes.CONFIG, f"-i '{word}' does not match the link to {link.address}: expected {expected}"
+            )
+        found.append(interface)
+    return tuple(found)
 
 
 def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interface, ...]:

@@ -80,9 +80,9 @@ def test_options_replace_all_prompts(init: Init) -> None:
         ("-y -i eth7", "this machine has no network 'eth7'"),
         ("-y -i eth0 -i 10.0.0.1", "given twice"),
         ("-y -i eth0 -n a/b", "invalid cluster name"),
-        ("-y -i", "-i needs a value"),
+        ("-y -i", "Missing argument for -i"),
         ("-y --valid 0", "expected a whole number from 1 to 1440 minutes"),
-        ("everything", "unknown option 'everything'"),
+        ("everything", "unknown stage 'everything'"),
     ],
 )
 def test_invalid_input_creates_nothing(init: Init, options: str, why: str) -> None:
