@@ -22,7 +22,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench import service
-from bench.many import MONITORED, dummies, used_ms
+from bench.many import dummies, used_ms
 from bench.pacekeeper_cluster import EXAMPLE, LOG, Ours
 from bench.pacemaker_cluster import COROSYNC_LOG, TOOLS, Peer, missing, versions
 from bench.reporting import clean_up_on_sigterm, machine, print_line, table
@@ -50,7 +50,7 @@ HEADING = (
     "Corosync: s to full membership",
 )
 NEVER = f"over {LIMIT_MS // 1000}"
-_RUNNING = f"//node_state[@join='member']{MONITORED}"
+_RUNNING = "//node_state[@join='member']//lrm_rsc_op[@operation='start'][@rc-code='0']"
 _KILL_NODES = """
 import contextlib, select, signal, sys
 select.select([0], [], [], int(sys.argv[1]))
