@@ -14,12 +14,13 @@ from crmd.classic_import.import_plan import ImportPlan
 from crmd.classic_import.primitives import FindScript, KnowsStatus, executable, script_finder
 from crmd.classic_import.to_cib import ImportRefused, LegacySettings, plan_import
 from heartbeat.config.cib_import_settings import ForImport, StonithLine
+from ipc.system.linux_distribution import this_family
 from ipc.text.config_file_errors import has_errors, render
 from lrmd.classes.heartbeat import HeartbeatClass
 from lrmd.classes.stonith import StonithClass
 from lrmd.classes.systemd import SystemdClass
 
-INIT_DIRECTORIES = (Path("/etc/init.d"),)
+INIT_DIRECTORIES = tuple(map(Path, this_family().init_scripts))
 INIT_VARIABLE = "PACEKEEPER_LSB_DIRS"
 """The variable that lists additional init script directories, separated by colons. They are searched first."""
 _FILE_BYTES_MAX = 64 * 1024

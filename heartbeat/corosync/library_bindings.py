@@ -83,8 +83,8 @@ def _load(name: str, version: int) -> ctypes.CDLL:
     try:
         return ctypes.CDLL(f"lib{name}.so.{version}")
     except OSError as error:
-        text = f"a Corosync 3 library is missing ({error}): install the package corosync"
-        raise CorosyncError(text) from None
+        advice = "install the package corosync, or use the native stack if the distribution has only Corosync 2"
+        raise CorosyncError(f"a Corosync 3 library is missing ({error}): {advice}") from None
 
 
 def load_all() -> None:

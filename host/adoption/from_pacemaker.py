@@ -28,6 +28,7 @@ from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from crmd.remote_access import remote_node_certificates
 from heartbeat.config.cluster_stack import record_engine
+from heartbeat.corosync.library_bindings import CorosyncError, load_all
 from heartbeat.messages import Status
 from host.adoption import (
     cib_secrets,
@@ -123,6 +124,11 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     machine = os.uname().nodename
     sbd, is_marked = pacemaker_control.sbd(), pacemaker_maintenance.are_in(theirs.document)
     yield from objections(theirs.corosync, configuration, machine, sbd, keeps_corosync=theirs.keeps_corosync)
+    if theirs.keeps_corosync:
+        try:
+            load_all()
+        except CorosyncError as error:
+            yield Finding(str(error), f"upgrade Corosync, or repeat the command without {KEEP}")
     if theirs.first not in ("", machine) and is_marked != theirs.keeps_corosync:
         text = f"{theirs.first} was migrated {'with' if is_marked else 'without'} Corosync"
         yield Finding(

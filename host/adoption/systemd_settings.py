@@ -16,6 +16,7 @@ from msgspec import Struct
 from cib.document import Document
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from lrmd.classes.agent_class import read_text
 from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
@@ -26,7 +27,7 @@ from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
 
 CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
-ENVIRONMENTS = (Path("/etc/default/pacemaker"), Path("/etc/sysconfig/pacemaker"))
+ENVIRONMENTS = tuple(Path(directory, "pacemaker") for directory in SETTINGS_DIRECTORIES)
 _PACEMAKER = "pacemaker.service"
 _OF_PACEMAKER = ("corosync.service", _PACEMAKER)
 _HEAD = "# Written by 'crm cluster adopt' from the previous cluster manager's units; '--back' removes it.\n"

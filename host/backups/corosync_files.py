@@ -12,7 +12,7 @@ from heartbeat.ip_addresses import parsed
 from host.corosync import node_list
 from host.joining.messages import Finding, Machine
 from ipc import exit_codes
-from ipc.system.linux_distribution import DEBIAN, FEDORA
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from manage.common.tool_error import Failure
 
 CONF = PurePosixPath("/etc/corosync/corosync.conf")
@@ -20,7 +20,7 @@ DIRECTORIES = (CONF.with_name("qdevice"), CONF.with_name("uidgid.d"))
 """The certificates for a quorum device are the same on all nodes."""
 PACKAGED = {"/usr/sbin/corosync": "corosync"}
 _SETTINGS = (
-    *(f"{family.settings}/{name}" for family in (DEBIAN, FEDORA) for name in ("corosync", "corosync-qdevice")),
+    *(f"{directory}/{name}" for directory in SETTINGS_DIRECTORIES for name in ("corosync", "corosync-qdevice")),
     "/etc/dlm/dlm.conf",
 )
 

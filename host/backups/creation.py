@@ -186,15 +186,16 @@ def _saved(place: Place, top: Path, paths: Iterable[Path]) -> Iterator[SavedFile
 def _packages(paths: list[Path]) -> dict[Path, str]:
     """Map each path that a package owns to the package name. Sources: dpkg-query(1), rpm(8)."""
     # If /lib is a link to /usr/lib, a package may list its file under either path.
-    names = {str(path.parent.resolve() / path.name): path for path in paths} | {str(path): path for path in paths}
+    aliases = [(str(name), path) for path in paths for name in (path.parent.resolve() / path.name, path)]
+    names, owners = dict(aliases), dict[str, str]()
     if names and shutil.which("dpkg-query"):
         lines = (line.partition(": ") for line in _output_lines(["dpkg-query", "--search", "--", *names]))
-        return {names[name]: owner for owner, _, name in lines if name in names and not owner.startswith("diversion")}
-    if names and shutil.which("rpm"):
+        owners = {name: owner for owner, _, name in lines if not owner.startswith("diversion")}
+    elif names and shutil.which("rpm"):
         asked = ["rpm", "--query", "--queryformat", "[%{=NAME}: %{FILENAMES}\n]", "--file", *names]
         lines = (line.partition(": ") for line in _output_lines(asked))
-        return {names[name]: owner for owner, _, name in lines if name in names}
-    return {}
+        owners = {name: owner for owner, _, name in lines}
+    return {path: owners[name] for name, path in aliases if name in owners}
 
 
 def _output_lines(command: list[str]) -> list[str]:

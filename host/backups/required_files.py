@@ -13,12 +13,12 @@ from cib.configuration import ConfiguredResource, resources
 from cib.document import Document
 from host.install.system_files import CONSOLE_OPTIONS
 from host.install.unit_stop_hooks import ON_COROSYNC
-from ipc.system.linux_distribution import DEBIAN, FEDORA
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES, this_family
 from lrmd.agent_environment import DEFAULT_OCF_ROOT
 
 SETTINGS = (
     PurePosixPath(CONSOLE_OPTIONS),
-    *(PurePosixPath(family.settings, name) for family in (DEBIAN, FEDORA) for name in ("heartbeat", "sbd")),
+    *(PurePosixPath(directory, name) for directory in SETTINGS_DIRECTORIES for name in ("heartbeat", "sbd")),
 )
 """Settings files that administrators edit. They are saved even if a package owns them."""
 _UNITS = PurePosixPath("/etc/systemd/system")
@@ -100,9 +100,9 @@ def _resource_files(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
         yield from (PurePosixPath(resource.parameters.get(name, "")) for name in _FILES_OF_DEVICES)
     else:
         if resource.standard != "systemd":
-            yield PurePosixPath(f"/etc/init.d/{resource.type}")
+            yield from (PurePosixPath(f"{each}/{resource.type}") for each in this_family().init_scripts)
         for unit in _units(resource.type):
-            yield from (PurePosixPath(f"{_UNITS}/{unit}"), PurePosixPath(f"/lib/systemd/system/{unit}"))
+            yield from (PurePosixPath(f"{each}/{unit}") for each in (_UNITS, *this_family().packaged_units))
 
 
 def _units(name: str) -> list[str]:

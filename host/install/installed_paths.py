@@ -8,10 +8,11 @@ from pathlib import Path
 
 from host.commands import COMMANDS, DAEMONS
 from host.install.cib_schemas import RESULT
+from ipc.system.linux_distribution import PACEMAKER_DAEMON_DIRECTORIES
 
 PROGRAMS = Path("/usr/sbin")
 """The directory in which clients, agents and users expect Pacemaker's commands."""
-DAEMONS_PLACES = (Path("/usr/lib/pacemaker"), Path("/usr/libexec/pacemaker"))
+DAEMONS_PLACES = tuple(map(Path, PACEMAKER_DAEMON_DIRECTORIES))
 """The directories in which crmsh and pcs expect Pacemaker's daemons, depending on the distribution and release."""
 PAGES = Path("/usr/share/man")
 GRAMMARS = Path("/usr/share/pacemaker")

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from ipc.system.linux_distribution import STONITH_PLUGIN_DIRECTORIES
 from lrmd.agent_environment import device_parameters
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, entries, executable, executables, is_name
 from lrmd.messages import AgentName, OcfExit, Operation
 
-_OF_SUSE = Path("/usr/lib64/stonith/plugins")
-DIRECTORY = _OF_SUSE if _OF_SUSE.is_dir() else Path("/usr/lib/stonith/plugins")
+DIRECTORY = next(filter(Path.is_dir, map(Path, STONITH_PLUGIN_DIRECTORIES)), Path(STONITH_PLUGIN_DIRECTORIES[-1]))
 PACKAGE = "cluster-glue"
 EXTERNAL = "external/"
 _NO_DEVICES = ("external", "rhcs")

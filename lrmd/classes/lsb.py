@@ -1,9 +1,10 @@
-"""The lsb class: init scripts in PACEKEEPER_LSB_DIRS (a colon-separated list) or /etc/init.d."""
+"""The lsb class: init scripts in PACEKEEPER_LSB_DIRS (a colon-separated list) or the system's init.d."""
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from ipc.system.linux_distribution import this_family
 from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import (
     AgentNotFound,
@@ -29,7 +30,7 @@ _OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor", "reload": "r
 
 def init_directories(environ: Mapping[str, str]) -> list[Path]:
     """Return the directories to search for init scripts, in order of precedence."""
-    return [*paths(environ.get(LSB_VARIABLE)), Path("/etc/init.d")]
+    return [*paths(environ.get(LSB_VARIABLE)), *map(Path, this_family().init_scripts)]
 
 
 class Scripts:

@@ -11,9 +11,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from ipc.system.linux_distribution import INIT_DIRECTORIES
 from lrmd.classes.agent_class import read_text
 
-INIT_D = (Path("/etc/init.d"), Path("/etc/rc.d/init.d"))
+INIT_D = tuple(map(Path, INIT_DIRECTORIES))
 """Only scripts in these directories are redirected, even when called through a link."""
 
 

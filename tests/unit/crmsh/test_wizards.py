@@ -264,6 +264,8 @@ def test_pages_for_other_distributions_have_no_debian_specifics(system: str, be_
             ],
         ),
         ("sles", "apache", ["zypper install apache2", "systemctl disable --now apache2"]),
+        ("sles", "drbd", ["        fence-peer /usr/lib/drbd/crm-fence-peer.9.sh;"]),
+        ("debian", "drbd", ["        fence-peer /usr/lib/drbd/crm-fence-peer.sh;"]),
         ("fedora", "nfsserver", ["dnf install nfs-utils"]),
         ("rhel", "azure-ip", ["dnf install resource-agents resource-agents-cloud socat"]),
         ("sles", "aws-fencing", ["zypper install fence-agents-aws"]),
