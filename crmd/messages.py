@@ -243,6 +243,8 @@ class AskOutline(msgspec.Struct, frozen=True, tag=True):
     id: int
     known: str = ""
     """The `stamp` of the last answer."""
+    with_resources: bool = False
+    """Whether to include the configured resources, constraints and tags."""
 
 
 class RunCommand(msgspec.Struct, frozen=True, tag=True):
@@ -608,6 +610,8 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
     """The latest service states (`pengine.explain.availability_types.Service`), encoded as MessagePack."""
     state: str = ""
     """The CIB version from which `services` was computed."""
+    with_resources: bool = False
+    """Whether `xml` has the whole configuration. Older controllers ignore `AskOutline.with_resources`."""
 
 
 class Output(msgspec.Struct, frozen=True, tag=True):
