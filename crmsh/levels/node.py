@@ -289,6 +289,8 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
         if node_is_online(copy.cib, name) and not is_forced:
             raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
         remove_node_everywhere(session.backend, name, session.force)
+        if session.backend.live and name in copy.member_names() and node_is_online(copy.cib, name):
+            session.info(f"{name} is still running: to stop a node and remove it permanently, use 'crm cluster remove'")
 
 
 def server(session: ShellSession, arguments: list[str]) -> None:
