@@ -195,7 +195,7 @@ LEVEL = Level(
         Command("apply", configure_apply.apply, "apply [--check] [--wait] [--rollback] {FILE|URL|-}",
                 "change the configuration to match a file", minimum=1, arguments=("file",), repeat=True,
                 example="apply --check site.crm"),
-        Command("import", configure_import.import_files, "import [NODE=]FILE…",
+        Command("import", configure_import.import_files, "import [--start-on [GROUP=]NODE]… [NODE=]FILE…",
                 "import a keepalived configuration or cman's cluster.conf", minimum=1, arguments=("file",), repeat=True,
                 changes=True, example="import n1=master.conf n2=backup.conf --dry-run"),
         Command("save", configure_load_save.save, "save [xml] [ID…] FILE", "save the configuration to a file",
