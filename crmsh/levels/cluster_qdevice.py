@@ -61,13 +61,14 @@ def check(session: ShellSession, options: Parsed, logins: SshLogins) -> tuple[De
     _check_programs(members, device)
     server, needs_certificate = QnetdServer(logins, login), _needs_certificate(session, options, device)
     assumed = replace(device, port=device.port or PORT_DEFAULT)
-    if reason := server.why_no_login(prompt=needs_certificate or bool(quorum_device.why_unreachable(assumed))):
+    responds = not quorum_device.why_unreachable(assumed)
+    if reason := server.why_no_login(prompt=needs_certificate or not responds):
         problem = f"{device.host} is not reachable over ssh: {reason}"
         _require_response(assumed, f"  {problem}")
         if needs_certificate:
             raise CommandError(problem, ("  To set up the certificate manually, see 'crm help manual corosync'.",))
         return assumed, None
-    device = replace(device, port=server.port(device.port))
+    device = assumed if responds else replace(device, port=server.port(device.port))
     if not is_configured and server.serves(cluster):
         remedy = "change totem.cluster_name and restart all nodes" if options.words else "choose another name with -n"
         raise CommandError(

@@ -73,8 +73,8 @@ class QnetdServer:
         return actual or wanted or PORT_DEFAULT
 
     def serves(self, cluster: str) -> bool:
-        """Return whether a cluster with this name is connected."""
-        return bool(self._run("list the clusters", 'corosync-qnetd-tool -l -c "$1" 2>/dev/null || :', cluster).strip())
+        """Return whether a cluster with this name is known to be connected."""
+        return bool(self._logins.run(self._login, 'corosync-qnetd-tool -l -c "$1"', cluster).out.strip())
 
     def start(self, port: int) -> None:
         """Enable and start corosync-qnetd unless it is running."""
