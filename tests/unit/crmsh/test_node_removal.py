@@ -79,3 +79,14 @@ def test_nodes_that_could_not_be_updated_are_reported(cib: Path, monkeypatch: py
     ran = run(cib, "cluster remove -y beta")
     assert f"still listed in {root}/ha.d/ha.cf on gamma: remove it from the 'node' and 'ucast' lines there" in ran.err
     assert 'uname="beta"' not in ran.cib
+
+
+def test_removed_node_keeps_its_cib_and_key_under_other_names(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    files = cib.parent / "beta/ha.d"
+    for name in ("authkeys", "state/cib/cib.xml", "state/cib.removed/older"):
+        (files / name).parent.mkdir(parents=True, exist_ok=True)
+        (files / name).touch()
+    other_machines(cib.parent, cib.parent / "ha.d", monkeypatch, programs={"heartbeat": HEARTBEAT})
+    assert run(cib, "cluster remove -q -y -c BETA").err == ""
+    left = sorted(str(path.relative_to(files)) for path in files.rglob("*") if path.is_file())
+    assert left == ["authkeys.removed", "ha.cf.removed", "state/cib.removed/cib.xml"]

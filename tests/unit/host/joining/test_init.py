@@ -82,6 +82,18 @@ def test_options_replace_all_prompts(init: Init) -> None:
         ("-y -i eth0 -n a/b", "invalid cluster name"),
         ("-y -i", "Missing argument for -i"),
         ("-y --valid 0", "expected a whole number from 1 to 1440 minutes"),
+        ("-y -i eth0 -n ' '", "-n needs a value"),
+        ("-y -I", "has an IPv6 address"),
+        ("-y -t tcp", "expected knet, udpu, udp"),
+        ("-y -t knet --engine heartbeat", "-t requires the Corosync stack"),
+        ("-y -i eth0 -A shop", "expected an unused IPv4 or IPv6 address"),
+        ("-y -i eth0 -N @n2", "expected [USER@]HOST"),
+        ("-y --if-needed -N n2", "-N cannot be used with --if-needed"),
+        ("-y --node n1=10.0.0.1 --key-file key -A 10.0.0.9", "-A cannot be used with --key-file"),
+        ("csync2", "Use 'crm cluster copy'"),
+        ("admin -A 10.0.0.9 -n shop", "-n cannot be used with the stage 'admin'"),
+        ("qdevice --qnetd-hostname q --qdevice-heuristics 'ls /'", "absolute paths"),
+        ("qdevice --qnetd-hostname q --qdevice-heuristics-mode on", "requires --qdevice-heuristics"),
         ("everything", "unknown stage 'everything'"),
     ],
 )
@@ -98,3 +110,8 @@ def test_existing_cluster_is_replaced_only_on_request(init: Init, tmp_path: Path
     assert begun == []
     assert "-F to move its files aside and create a new cluster" in said
     assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]
+
+
+def test_quiet_hides_progress_but_not_warnings(init: Init) -> None:
+    begun, said = init("-qy -i eth0")
+    assert (begun, "INFO" in said, "WARNING" in said) == ([("hacluster", ["eth0"])], False, True)
