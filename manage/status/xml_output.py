@@ -247,7 +247,7 @@ def _failures(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None
         return
     tag = root.add("failures")
     for failure in shown:
-        changed = None
+        changed = ""  # The schema allows the other details only together with this attribute.
         if failure.last_change:
             changed = time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(failure.last_change))
         tag.add(
