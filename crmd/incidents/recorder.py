@@ -22,6 +22,11 @@ PAUSE_MS = 250
 """The delay between a change and the next `Look`, which lets the resulting scheduler run go first."""
 SMALL = 100
 """In a cluster with more services than this, causes are traced only while it is idle."""
+BACKLOG_MS = 60_000
+"""Once interruptions have accumulated for this long, their causes are traced even in a busy cluster.
+
+Otherwise a cluster that never rests would keep all its incidents open, and lose the inputs that show their causes.
+"""
 
 
 class IncidentRecorder:
@@ -103,7 +108,9 @@ class IncidentRecorder:
         if self.state is None or self.seen is None or not chronicle.untraced:
             return None
         may_delay = chronicle.is_recovering or bool(self._facts) or len(self.seen.services) > SMALL
-        return Trace(chronicle.untraced) if self.state.idle or not may_delay else None
+        untraced = chronicle.untraced
+        is_overdue = untraced[-1].until - untraced[0].until > BACKLOG_MS
+        return Trace(untraced) if self.state.idle or not may_delay or is_overdue else None
 
 
 def _matters(patch: Patch) -> bool:
