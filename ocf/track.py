@@ -30,6 +30,7 @@ from ocf.state_file import read_state, write_state
 _TOOL = "attrd_updater"
 _KINDS = ("script", "interface", "process", "file")
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
+_NODE_CONTROLS = ("standby", "maintenance", "terminate", "shutdown")
 _REFRESH_S = 60
 """The interval for rewriting an unchanged attribute, in case it was deleted. Writing costs far more than a check."""
 _SCRIPT_USER = "keepalived_script"
@@ -202,6 +203,13 @@ def _validate(call: Call) -> None:
         )
 
 
+def _validate_all(call: Call) -> Exit:
+    """Reject reserved attribute names. A start accepts them, so that an upgrade does not stop existing resources."""
+    if call.text("name") in _NODE_CONTROLS:
+        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} controls the whole node. Choose another name")
+    return Exit.OK
+
+
 def _start(call: Call) -> Exit:
     return _publish(call, _run_check(call, _CheckState(0, 0, -1) if call.flag("init_fail") else None))
 
@@ -336,7 +344,7 @@ AGENT = Agent(
         Action("meta-data", 5),
         Action("validate-all", 5),
     ),
-    handlers={"start": _start, "stop": _stop, "monitor": _monitor},
+    handlers={"start": _start, "stop": _stop, "monitor": _monitor, "validate-all": _validate_all},
     validate=_validate,
     tolerant=True,
 )

@@ -132,9 +132,14 @@ def owned_values(configuration: Element) -> Iterator[OwnedValue]:
                 yield OwnedValue(holders[element], attribute_set, pair, name, value, owner)
 
 
+def is_cluster_attribute(name: str) -> bool:
+    """Return whether the cluster or a known agent stores its state in the permanent attribute with this name."""
+    return name in _CLUSTER_ATTRIBUTES or _AGENT_STATE.fullmatch(name) is not None
+
+
 def _owner(holder: Element, set_tag: str, name: str, value: str) -> Owner | None:
     if holder.tag in ("crm_config", "node"):
-        if set_tag != "utilization" and (name in _CLUSTER_ATTRIBUTES or _AGENT_STATE.fullmatch(name)):
+        if set_tag != "utilization" and is_cluster_attribute(name):
             return Owner.CLUSTER
         return _node_attribute_owner(holder, name, value) if holder.tag == "node" else _property_owner(name)
     if set_tag == "meta_attributes":

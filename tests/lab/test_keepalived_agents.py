@@ -74,6 +74,12 @@ def test_track_reports_the_initial_value(here: Room, given: dict[str, str], valu
     assert look(here, "start", **given) == value
 
 
+def test_track_rejects_a_reserved_name_only_in_validation(here: Room) -> None:
+    given = {"name": "maintenance", "file": "/no/such/file"}
+    assert "controls the whole node" in here.agent("validate-all", given, type="track").reason
+    assert look(here, "start", **given) == "0"
+
+
 def test_routing_start_is_idempotent_and_stop_keeps_the_hosts_routes(here: Room) -> None:
     given = {
         "routes": "default via 192.0.2.2; 10.1.0.0/16 nexthop via 192.0.2.2 nexthop via 192.0.2.3; fd00::/8 dev eth0",

@@ -98,7 +98,7 @@ class Placement:
     def _track(self, key: _Key, by_node: dict[str, Check]) -> None:
         objects, (kind, name, factor) = self._objects, key
         wanted = {"interface": f"link-{name}", "delay": f"up-for-{name}s"}.get(kind, name)
-        attribute = self._attributes[key] = objects.free_id(f"track-{wanted}").removeprefix("track-")
+        attribute = self._attributes[key] = objects.attribute(wanted)
         more = {"multiplier": str(factor)} if factor != 1 else {}
         parameters = {node: {"name": attribute, **check.parameters, **more} for node, check in by_node.items()}
         timeout_s = max(30, *(int(each.get("timeout", 0)) + 20 for each in parameters.values()))

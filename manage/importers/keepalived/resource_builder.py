@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 
 from manage.configuration.working_copy import WorkingCopy
+from manage.importers.attribute_names import is_available
 from manage.importers.proposal import PreviewNote
 from manage.importers.proposal_builder import ProposalBuilder, format_pairs
 from manage.language.word_splitting import quote
@@ -42,6 +43,13 @@ class ResourceBuilder(ProposalBuilder):
         sets += [f"params {'1: ' * bool(sets)}{format_pairs(shared, quote)}"] if shared else []
         self.lines.append(f"primitive {identifier} ocf:pacekeeper:{agent} {' '.join(sets)} {operations}")
         return identifier
+
+    def attribute(self, check: str) -> str:
+        """Return the name of the node attribute for a health check. The ID `track-ATTRIBUTE` is still unused."""
+        name = self.free_id("track", check).partition("-")[2]
+        if is_available(self._copy.document, name):
+            return name
+        return self.free_id("track", "vrrp", name.lstrip("-"), "result").partition("-")[2]
 
     def clone(self, primitive: str, nodes: Sequence[str]) -> str:
         """Add a clone of a primitive, restricted to `nodes`, and return its ID."""

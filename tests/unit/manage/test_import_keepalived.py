@@ -488,6 +488,36 @@ def test_checks_that_merely_mention_keepalived_are_kept():
         imported(check("pgrep nginx && pgrep keepalived"))
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "maintenance",
+        "standby",
+        "terminate",
+        "shutdown",
+        "master-db",
+        "drill",
+        "überwachung",
+        "检查",
+        "7",
+        "inf",
+        "date",
+    ],
+)
+def test_check_name_does_not_become_a_reserved_or_invalid_attribute(name):
+    text = f"track_file {name} {{ file /f }}\n" + instance(f"track_file {{ {name} }}")
+    _, copy = imported(text)
+    (attribute,) = (each.parameters["name"] for each in resources(copy.document) if "file" in each.parameters)
+    assert attribute.startswith("vrrp-")
+    assert where(copy, {"n1": {attribute: 100}, "n2": {attribute: 300}}, "n1") == "n2"
+
+
+def test_check_does_not_overwrite_an_existing_node_attribute():
+    copy = WorkingCopy.from_bytes(cib().encode())
+    apply.apply_proposal(copy, Proposal(("node n1 attributes check=daily",)))
+    assert "name=vrrp-check-result " in propose([Source("k", (script() + instance(TRACKS)).encode())], copy).lines[0]
+
+
 # -- reading
 
 
