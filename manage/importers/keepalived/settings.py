@@ -92,6 +92,7 @@ class Instance(Struct):
     router_id: int = 0
     priority: int = 100
     is_master: bool = False
+    is_strict: bool = False
     preempts: bool = True
     preempt_delay_s: float = 0
     vmac: tuple[str, str] | None = None
@@ -107,6 +108,11 @@ class Instance(Struct):
     """The number of other machines in unicast_peer."""
     places: dict[str, Place] = field(default_factory=dict)
     """The file position of each statement, by keyword."""
+
+    @property
+    def ip_version(self) -> int:
+        """The IP version of the VRRP advertisements, which the first address determines."""
+        return 6 if self.addresses and self.addresses[0].is_ipv6 else 4
 
 
 class SyncGroup(Struct):
@@ -363,13 +369,12 @@ class Settings:
         instance.places = {word: each.place for word, each in entries.items()}
         if "interface" in entries:
             instance.interface = network.interface(entries["interface"], entries["interface"].value())
-        self._read_election(instance, entries)
-        strict = next((each for each in block.inner if each.keyword == "strict_mode"), self._global.get("vrrp_strict"))
-        if instance.preempt_delay_s and strict is not None and strict.flag():
-            self._note(Verdict.SAME, entries["preempt_delay"].place, "keepalived ignores preempt_delay in strict mode")
-            instance.preempt_delay_s = 0
+        instance.is_strict = (
+            strict := self._setting(block, "strict_mode", "vrrp_strict")
+        ) is not None and strict.flag()
         instance.peers = _peers(block)
         self._read_network(instance, block.inner, entries)
+        self._read_election(instance, block, entries)
         for each in self._tracked(block):
             if (each.check.kind, each.check.name) != ("interface", instance.interface):
                 instance.tracked.append(each)
@@ -395,7 +400,20 @@ class Settings:
         instance.notify = self._notify(entries)
         self.instances[name] = instance
 
-    def _read_election(self, instance: Instance, entries: dict[str, Statement]) -> None:
+    def _setting(self, block: Statement, keyword: str, global_keyword: str) -> Statement | None:
+        """Return an instance's last statement with a keyword, or else the default from global_defs."""
+        own = (each for each in reversed(block.inner) if each.keyword == keyword)
+        return next(own, self._global.get(global_keyword))
+
+    def _uses_ah(self, instance: Instance, block: Statement) -> bool:
+        """Return whether AH authentication is in effect. It requires a password, IPv4 and VRRP version 2."""
+        lines = (line for each in block.inner if each.keyword == "authentication" for line in each.block or ())
+        values = {line.keyword: line.words[1:2] for line in lines}
+        version = self._setting(block, "version", "vrrp_version")
+        is_supported = instance.ip_version == 4 and (version is None or version.words[1:2] != ["3"])
+        return is_supported and values.get("auth_type") == ["AH"] and "auth_pass" in values
+
+    def _read_election(self, instance: Instance, block: Statement, entries: dict[str, Statement]) -> None:
         if "state" in entries:
             if entries["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
                 if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(entries["state"].words[1:])):
@@ -407,12 +425,16 @@ class Settings:
         instance.priority = (
             entries["priority"].number(1, OWNER) if "priority" in entries else OWNER if instance.is_master else 100
         )
+        # In strict mode and with AH, keepalived resets the state to BACKUP before it evaluates these keywords.
+        starts_as_master = instance.is_master and not instance.is_strict and not self._uses_ah(instance, block)
         for word in ("nopreempt", "preempt_delay"):
-            if word in entries and (instance.is_master or instance.priority == OWNER):
+            if word in entries and (starts_as_master or instance.priority == OWNER):
                 text = f"keepalived ignores {word} with state MASTER or priority {OWNER}"
                 self._note(Verdict.SAME, entries[word].place, text)
             elif word in entries and word == "nopreempt":
                 instance.preempts = False
+            elif word in entries and instance.is_strict:
+                self._note(Verdict.SAME, entries[word].place, "keepalived ignores preempt_delay in strict mode")
             elif word in entries:
                 instance.preempt_delay_s = entries[word].seconds()
 
@@ -470,7 +492,7 @@ class Settings:
                 raise statement.error("an interface name, a MAC address, or both")
             else:
                 name = network.interface(statement, word)
-        return name, mac
+        return name, virtual_mac(instance) if instance.is_strict else mac
 
     def _define_group(self, block: Statement) -> None:
         name = block.value("a name before the {")

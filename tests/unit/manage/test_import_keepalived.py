@@ -518,6 +518,24 @@ def test_check_does_not_overwrite_an_existing_node_attribute():
     assert "name=vrrp-check-result " in propose([Source("k", (script() + instance(TRACKS)).encode())], copy).lines[0]
 
 
+AH = "authentication {\n auth_type AH\n auth_pass secret\n}"
+
+
+@pytest.mark.parametrize(
+    ("default", "line", "stays"),
+    [("vrrp_strict", "", True), ("", "strict_mode", True), ("", AH, True), ("vrrp_strict", "strict_mode off", False),
+     ("vrrp_version 3", AH, False), ("", AH.replace("AH", "PASS"), False),
+     ("", "authentication { auth_type AH }", False)],
+)  # fmt: skip
+def test_strict_mode_and_ah_make_nopreempt_effective_with_state_master(default, line, stays):
+    text = f"global_defs {{ {default} }}\n" + instance("state MASTER", "priority 150", "nopreempt", line)
+    assert where(imported(text)[1], {"n1": {}, "n2": {}}, "n2") == ("n2" if stays else "n1")
+
+
+def test_strict_mode_ignores_a_custom_mac_address():
+    assert parameters(instance("strict_mode", "use_vmac v 02:00:00:00:00:01"))["mac-v"]["mac"] == "00:00:5e:00:01:33"
+
+
 # -- reading
 
 
