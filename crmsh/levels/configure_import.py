@@ -78,7 +78,11 @@ def _preview(session: ShellSession, proposal: Proposal) -> str:
 
 
 def _check_node_requirements(session: ShellSession, proposal: Proposal) -> None:
-    lacking = unmet_requirements(proposal.requirements) if session.backend.live else []
+    requirements = proposal.requirements if session.backend.live else ()
+    if advisory := [each for each in requirements if each.is_advisory]:
+        for line in unmet_requirements(advisory):
+            session.warning(line)
+    lacking = unmet_requirements([each for each in requirements if not each.is_advisory]) if requirements else []
     if lacking and not session.force:
         text = "nothing was imported: the nodes are not ready ('crm -F' imports anyway)"
         raise CommandError(text, tuple(f"  {line}" for line in lacking))

@@ -70,6 +70,8 @@ class Requirement(Struct, frozen=True):
     node: str
     test: str
     otherwise: str
+    is_advisory: bool = False
+    """Whether a failure causes only a warning."""
 
 
 class Proposal(Struct, frozen=True):

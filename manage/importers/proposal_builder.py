@@ -38,9 +38,9 @@ class ProposalBuilder:
         """Add a note to the import preview."""
         self.remarks.append(PreviewNote(verdict, place, text))
 
-    def require(self, node: str, test: str, otherwise: str) -> None:
+    def require(self, node: str, test: str, otherwise: str, *, is_advisory: bool = False) -> None:
         """Require the shell command `test` to succeed on `node`. `otherwise` is the error message."""
-        self._requirements[Requirement(node, test, otherwise)] = None
+        self._requirements[Requirement(node, test, otherwise, is_advisory)] = None
 
     def require_locally(self, test: str, otherwise: str) -> None:
         """Add a check, to be run before the import, that the shell command `test` succeeds on this node.

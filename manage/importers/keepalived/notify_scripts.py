@@ -13,8 +13,7 @@ from manage.importers.keepalived.files_per_node import short_name
 from manage.importers.keepalived.placement import Placement
 from manage.importers.keepalived.preprocessor import HOME
 from manage.importers.keepalived.resource_builder import ResourceBuilder, operations
-from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, require_script
-from manage.importers.keepalived.settings import Command
+from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, Command, require_script
 from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import Verdict
 
@@ -89,9 +88,7 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
     for node in service.nodes:
         objects.require(node, f"command -v sudo && id {_USER}", f"notify scripts need sudo and the user {_USER}")
         for command in (command for _, _, scripts in _scripts(service, node) for command in scripts.values()):
-            require_script(
-                node, command.place, command.words, "".join(command.account[:1]), NOTIFY_SCRIPT_ADVICE, objects
-            )
+            require_script(node, command, NOTIFY_SCRIPT_ADVICE, objects)
             text = (
                 "a cluster alert now runs keepalived's notify scripts through sudo, with the same arguments "
                 "and user as before"

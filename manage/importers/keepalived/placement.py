@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
@@ -106,9 +105,8 @@ class Placement:
         primitive = objects.primitive(f"track-{attribute}", "track", parameters, operations(interval_s, timeout_s))
         self._clones[key] = objects.clone(primitive, list(by_node))
         for node, check in by_node.items():
-            if kind == "script":
-                words, user = shlex.split(check.parameters["script"]), check.parameters.get("user", "")
-                require_script(node, check.place, words, user, CHECK_SCRIPT_ADVICE, objects)
+            if check.command is not None:
+                require_script(node, check.command, CHECK_SCRIPT_ADVICE, objects)
             elif kind == "interface":
                 require_interface(node, name, objects)
             elif kind in ("process", "file"):

@@ -1,4 +1,4 @@
-"""Check that the user's scripts exist and do not start or stop keepalived.
+"""Check that the user's scripts exist, are safe to run as root, and do not start or stop keepalived.
 
 Many scripts trigger a failover by stopping keepalived, which no longer works. Starting it would create a second owner
 of the virtual IPs.
@@ -10,13 +10,30 @@ import re
 import shlex
 from collections.abc import Sequence
 
+from msgspec import Struct
+
 from manage.importers.keepalived.resource_builder import ResourceBuilder
-from manage.importers.proposal import NotImported, Place
+from manage.importers.proposal import NotImported, Place, Verdict
 
 _SWITCHES = (
     "^[^#]*(((stop|kill[a-z]*|pidof)[^;|&#]*|start)[ \t]keepalived|keepalived([.]service)?[ \t]+(stop|start|restart))"
 )
 """Matches commands that start or stop keepalived. It must be valid for both grep -E and Python."""
+_NAME = r"[kK]]?eepalive\[?d?]?"
+"""Also matches the abbreviation and the brackets that are common in patterns for ps and grep."""
+_CODE_LINE = "^[ \t]*([^# \t].*)?"
+_FINDS_PROCESS = f"{_CODE_LINE}((keepalived|vrrp)[a-z_-]*[.]pid|PPID|(pidof|grep|pkill|awk|ps |MainPID)[^;|&#]*{_NAME}($|[^]a-z/_-]))"
+_KILLS = _CODE_LINE + r"\bp?kill(all)?\b"
+_MENTIONS = f"{_FINDS_PROCESS}|{_CODE_LINE}keepalived([.]service)?($|[^a-z/._-])"
+"""Matches any use of the name, except as part of a directory or file name."""
+_ONLY_ROOT_CAN_MODIFY = """\
+for f in {file} "$(readlink -f -- {file})"; do while [ -e "$f" ]; do
+find -L "$f" -maxdepth 0 ! -uid 0 -o ! '(' -type d -perm -1000 ')' '(' -perm -002 -o -perm -020 ! -gid 0 ')'
+f=${{f%"${{f##*/}}"}}; f=${{f%/}}
+done; done | {{ ! grep -q .; }}"""
+"""Tests a file and its parent directories, both before and after symbolic links are resolved."""
+_DEFAULT_USER = "keepalived_script"
+_INTERPRETER = re.compile(r"(.*/)?((ba|da|k|z)?sh|python[\d.]*|perl)")
 _PROCESS_CHECK = re.compile(r"^(\S*sh -c ')?(\S*/)?(pidof|(killall|pkill) -0) ")
 _NAMED = re.compile(r"(^|[\s'])(/\S*bin/)?keepalived(\.service)?($|[\s';&|>])")
 _NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keepalived\b")
@@ -27,6 +44,20 @@ CHECK_SCRIPT_ADVICE = "make the check script exit with status 1 instead, and rem
 NOTIFY_SCRIPT_ADVICE = "remove that command, and use a vrrp_script without a weight to trigger a failover"
 
 
+class Command(Struct, frozen=True):
+    """A script with its arguments. `account` is its user and optional group, or empty for keepalived's default."""
+
+    place: Place
+    words: tuple[str, ...]
+    account: tuple[str, ...] = ()
+    is_protected: bool = False
+    """Whether enable_script_security applies to the script."""
+
+
+def _controls_keepalived(command: str) -> bool:
+    return bool(re.search(_SWITCHES, command) or (re.search(_KILLS, command) and re.search(_FINDS_PROCESS, command)))
+
+
 def only_checks_keepalived(place: Place, command: str) -> bool:
     """Return whether a health check's command does nothing but test that keepalived is running.
 
@@ -35,7 +66,7 @@ def only_checks_keepalived(place: Place, command: str) -> bool:
     if not _NAMED.search(_NAMESAKE.sub("", command)):
         return False
     is_single = not re.search(r"&&|\|\||;", _VERDICT.sub("", command))
-    if re.search(_SWITCHES, command):
+    if _controls_keepalived(command):
         return is_single and bool(_PROCESS_CHECK.match(command))
     if not is_single:
         raise NotImported(
@@ -44,9 +75,7 @@ def only_checks_keepalived(place: Place, command: str) -> bool:
     return True
 
 
-def require_script(
-    node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: ResourceBuilder
-) -> None:
+def require_script(node: str, command: Command, advice: str, objects: ResourceBuilder) -> None:
     """Add checks to run before the import: a script and its user must exist, and the script must not control
     keepalived.
 
@@ -54,14 +83,60 @@ def require_script(
     line itself starts or stops keepalived.
     """
     switches = f"stops or starts keepalived, which would either have no effect or cause an address conflict: {advice}"
-    if re.search(_SWITCHES, " ".join(words)):
+    place, words = command.place, command.words
+    if _controls_keepalived(" ".join(words)):
         raise NotImported((place, f"this command {switches}"))
-    if user:
+    refers = "refers to keepalived, which will no longer run: check that it does not depend on that process"
+    if re.search(_MENTIONS, _NAMESAKE.sub("", " ".join(words))):
+        objects.note(Verdict.TO_DO, place, f"this command {refers}")
+    for user in command.account[:1]:
         objects.require(node, f"id -- {shlex.quote(user)}", f"{place}: there is no user {user}")
+    files = _files(words)
+    objects.require(node, f"test -x {files[words[0]]}", f"{place}: {words[0]} is missing or not executable")
+    for name, file in files.items():
+        stops, finds, kills, mentions = (
+            f"grep -IEqs {shlex.quote(each)} {file}" for each in (_SWITCHES, _FINDS_PROCESS, _KILLS, _MENTIONS)
+        )
+        controls = f"{{ {finds} && {kills} || {stops}; }}"
+        objects.require(node, f"! {controls}", f"{place}: {name} {switches}")
+        objects.require(node, f"! {mentions} || {controls}", f"{place}: {name} {refers}", is_advisory=True)
+    if command.is_protected:
+        _require_safe_permissions(node, command, files, objects)
+
+
+def _files(words: Sequence[str]) -> dict[str, str]:
+    """Return the programs and scripts that a command runs, each with a shell word that expands to its path."""
     program = shlex.quote(words[0])
     if "/" not in words[0]:  # 'command -v' would find the shell built-ins test, kill and echo.
         program = f'"$(IFS=:; for d in $PATH; do test -x "$d"/{program} && echo "$d"/{program} && break; done)"'
-    objects.require(node, f"test -x {program}", f"{place}: {words[0]} is missing or not executable")
-    files = {words[0]: program} | {path: path for path in _INTERPRETED.findall(" ".join(words[1:]))}
+    scripts = _INTERPRETED.findall(" ".join(words[1:]))
+    if _INTERPRETER.fullmatch(words[0]):
+        scripts += re.findall(r"^/[^\s;&|<>]+", next((word for word in words[1:] if not word.startswith("-")), ""))
+    return {words[0]: program} | {path: shlex.quote(path) for path in scripts}
+
+
+def _require_safe_permissions(node: str, command: Command, files: dict[str, str], objects: ResourceBuilder) -> None:
+    """Add preflight checks that reject the scripts that enable_script_security prevented from running."""
+    place = command.place
+    text = (
+        "enable_script_security: the import checks the owners and permissions of the scripts once. The cluster does "
+        "not repeat this check, so keep the scripts writable only by root"
+    )
+    objects.note(Verdict.DIFFERS, place, text)
+    if not command.account:
+        text = (
+            f"keepalived did not run this script, because enable_script_security is set and the user {_DEFAULT_USER} "
+            "does not exist: set script_user, or remove the script from the file"
+        )
+        objects.require(node, f"id {_DEFAULT_USER}", f"{place}: {text}")
+    user, *group = map(shlex.quote, command.account or (_DEFAULT_USER,))
+    group_id = f"getent group -- {group[0]} | cut -d: -f3" if group else f"id -g -- {user}"
     for name, file in files.items():
-        objects.require(node, f"! grep -IEqs {shlex.quote(_SWITCHES)} {file}", f"{place}: {name} {switches}")
+        is_privileged = f"{{ id -u -- {user}; {group_id}; }} | grep -qx 0 || test -u {file} || test -g {file}"
+        text = (
+            f"{name} would run as root, but other users can modify it, which enable_script_security forbids: make "
+            "the file and its directories writable only by root, or remove the script from the file"
+        )
+        objects.require(
+            node, f"! {{ {is_privileged}; }} || {_ONLY_ROOT_CAN_MODIFY.format(file=file)}", f"{place}: {text}"
+        )

@@ -11,7 +11,7 @@ from msgspec import Struct, field
 
 from manage.importers.keepalived import network, unsupported_keywords
 from manage.importers.keepalived.parser import Statement
-from manage.importers.keepalived.script_checks import only_checks_keepalived
+from manage.importers.keepalived.script_checks import Command, only_checks_keepalived
 from manage.importers.proposal import NotImported, Place, PreviewNote, Verdict
 
 OWNER = 255
@@ -52,14 +52,6 @@ _BASH = re.compile(r"/dev/(tcp|udp)/|&>|>&\s*[^\s\d-]|\|&|\[\[\s|<<<|[<>]\(|\s==
 """Bash syntax that Red Hat's sh accepts. In Debian's sh it fails or, with &>, makes every check succeed."""
 
 
-class Command(Struct, frozen=True):
-    """A script with its arguments. `account` is its user and optional group, or empty for keepalived's default."""
-
-    place: Place
-    words: tuple[str, ...]
-    account: tuple[str, ...]
-
-
 class Check(Struct, frozen=True):
     """A tracked script, process, file or interface, with its parameters for the `track` agent."""
 
@@ -68,6 +60,7 @@ class Check(Struct, frozen=True):
     name: str
     parameters: dict[str, str]
     interval_s: float = 1
+    command: Command | None = None
 
 
 class Tracked(Struct, frozen=True):
@@ -234,7 +227,9 @@ class Settings:
         if not words:
             raise statement.error("a program")
         usual = self._global["script_user"].words[1:3] if "script_user" in self._global else []
-        return Command(statement.place, tuple(words), tuple(account[:2] or usual))
+        return Command(
+            statement.place, tuple(words), tuple(account[:2] or usual), "enable_script_security" in self._global
+        )
 
     def _define_check(self, block: Statement) -> None:
         kind, name = _CHECKS[block.keyword], block.value("a name before the {")
@@ -247,14 +242,16 @@ class Settings:
         if kind not in entries:
             raise block.error(f"a line '{kind} …' in its block")
         interval_s = (entries["interval"].seconds() or 1) if "interval" in entries else 1
+        command = None
         if kind == "script":
-            parameters = self._script_parameters(entries, interval_s)
+            command = self._command(entries["script"], entries["user"].words[1:] if "user" in entries else [])
+            parameters = self._script_parameters(command, entries, interval_s)
         elif kind == "process":
             parameters = _process_parameters(entries)
         else:
             parameters = self._file_parameters(entries)
         usual = Tracked(
-            block.place, Check(block.place, kind, name, parameters, interval_s), None if kind == "file" else 0
+            block.place, Check(block.place, kind, name, parameters, interval_s, command), None if kind == "file" else 0
         )
         found: Tracked | None = _weighted(entries["weight"], 0, usual) if "weight" in entries else usual
         if kind != "file" and only_checks_keepalived(entries[kind].place, parameters[kind]):
@@ -265,11 +262,10 @@ class Settings:
         self._checks[kind, name], self._untracked[kind, name] = found, block.place
         self._numbers[kind, name] = len(self._numbers)
 
-    def _script_parameters(self, entries: dict[str, Statement], interval_s: float) -> dict[str, str]:
+    def _script_parameters(self, command: Command, entries: dict[str, Statement], interval_s: float) -> dict[str, str]:
         script = entries["script"]
         if len(script.written) > 2:
             self._note(Verdict.SAME, script.place, "arguments after an unquoted script path are ignored")
-        command = self._command(script, entries["user"].words[1:] if "user" in entries else [])
         timeout_s = (entries["timeout"].seconds() if "timeout" in entries else 0) or interval_s
         parameters = {"script": shlex.join(command.words), "timeout": str(math.ceil(timeout_s))}
         parameters |= dict(zip(("user", "group"), command.account, strict=False))

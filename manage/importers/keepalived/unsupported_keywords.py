@@ -69,7 +69,7 @@ _NOTES = (
     ),
 )
 _IGNORED = re.compile(
-    r"accept|preempt|debug|promote_secondaries|linkbeat_\w+|router_id|lvs_id|enable_script_security|umask|instance"
+    r"accept|preempt|debug|promote_secondaries|linkbeat_\w+|router_id|lvs_id|umask|instance"
     r"|max_auto_priority|min_auto_priority_delay|(vrrp|checker|bfd)_(priority|no_swap|cpu_affinity|rt_priority)"
     r"|(vrrp|checker|bfd)_(rlimit_rt?time|process_name)|(lvs_)?process_names?|\w+_rcv_bufs(_force)?|vrrp_rx_bufs_\w+"
     r"|nftables(_priority|_counters|_ifindex)?|vrrp_(iptables|ipsets)|disable_local_igmp|dynamic_interfaces"

@@ -10,7 +10,7 @@ from manage.importers.keepalived.files_per_node import short_name
 from manage.importers.keepalived.parser import Statement
 from manage.importers.keepalived.preprocessor import HOME
 from manage.importers.keepalived.resource_builder import ResourceBuilder, operations
-from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, require_script
+from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, Command, require_script
 from manage.importers.keepalived.settings import Settings
 from manage.importers.keepalived.unsupported_keywords import FOR_THE_CHECKER
 from manage.importers.keepalived.vrrp_groups import Service
@@ -40,7 +40,9 @@ class VirtualServers:
     def _check(self, node: str, server: Statement) -> None:
         for each in _all_in(server):
             if each.keyword in _SCRIPTS:
-                require_script(node, each.place, _words_of_script(each), "", NOTIFY_SCRIPT_ADVICE, self._objects)
+                require_script(
+                    node, Command(each.place, tuple(_words_of_script(each))), NOTIFY_SCRIPT_ADVICE, self._objects
+                )
         for each in server.inner:
             if each.keyword in ("vrrp_instance", "virtual_server"):
                 raise NotImported((each.place, f"{each.keyword} is inside another block: a }} is missing above"))

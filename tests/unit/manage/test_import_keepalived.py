@@ -1,5 +1,6 @@
 """An imported keepalived.conf places addresses as VRRP does. Unsupported input is rejected with its position."""
 
+import os
 import random
 import re
 import subprocess
@@ -277,6 +278,9 @@ def test_a_check_of_keepalived_itself_is_left_out():
     ("line", "stops"),
     [("systemctl stop keepalived", True), ("killall -9 keepalived", True), ("/etc/init.d/keepalived stop", True),
      ("service keepalived restart", True), ("systemctl restart keepalived", True),
+     ("kill $(cat /var/run/keepalived.pid)", True), ("ps ax | grep [k]eepalived | cut -c-7 | xargs kill", True),
+     ("p=$(pgrep -o keepalived)\n/bin/kill $p", True), ("pkill -f 'keepalived'", True), ("kill $PPID", True),
+     ("grep -q up /etc/keepalived/state || pkill nginx", False),
      ("# pkill keepalived", False), ("kill -0 1 || echo gone >>/var/log/keepalived.log", False)],
 )  # fmt: skip
 def test_a_script_that_hands_over_by_stopping_keepalived_is_found_on_the_node(tmp_path, line, stops):
@@ -534,6 +538,49 @@ def test_strict_mode_and_ah_make_nopreempt_effective_with_state_master(default, 
 
 def test_strict_mode_ignores_a_custom_mac_address():
     assert parameters(instance("strict_mode", "use_vmac v 02:00:00:00:00:01"))["mac-v"]["mac"] == "00:00:5e:00:01:33"
+
+
+def failed_script_checks(text: str, *, is_advisory: bool = False) -> str:
+    wanted = [each for each in imported(text)[0].requirements if each.node == "n1" and each.is_advisory == is_advisory]
+    own = [Requirement("localhost", each.test, each.otherwise) for each in wanted if "n1.conf" in each.otherwise]
+    return "\n".join(apply.unmet_requirements(own))
+
+
+@pytest.mark.parametrize("line", ["unit=keepalived\nsystemctl stop $unit", "test -e /run/keepalived.pid"])
+def test_any_other_reference_to_keepalived_causes_a_warning(tmp_path, line):
+    (tmp_path / "check").write_text(line)
+    text = CALLERS["check"](f"/bin/sh {tmp_path}/check")
+    assert failed_script_checks(text) == ""
+    assert "check refers to keepalived" in failed_script_checks(text, is_advisory=True)
+
+
+def test_command_that_kills_keepalived_through_its_pid_file_is_rejected():
+    with pytest.raises(NotImported, match="stops or starts keepalived"):
+        imported(CALLERS["check"]("pidof nginx || kill $(cat /run/keepalived.pid)"))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="changes the owners of files")
+@pytest.mark.parametrize("caller", ["check", "notify"])
+@pytest.mark.parametrize(
+    ("change", "user", "is_rejected"),
+    [("true", "root", False), ("chown nobody d/s", "root", True), ("chown nobody d", "root", True),
+     ("chmod o+w d", "root", True), ("chmod 1777 d", "root", False), ("chmod g+w d/s", "root", False),
+     ("chmod g+w d/s; chgrp 1 d/s", "root", True), ("chown nobody d/s", "nobody", False),
+     ("chown nobody d/s", "nobody root", True)],
+)  # fmt: skip
+def test_script_security_rejects_root_scripts_that_others_can_modify(tmp_path, caller, change, user, is_rejected):
+    setup = f"mkdir d; touch d/s; chmod 755 d d/s; ln -s d/s link; {change}"
+    subprocess.run(["sh", "-ec", setup], cwd=tmp_path, check=True)
+    text = f"global_defs {{\nscript_user {user}\n%s\n}}\n" + CALLERS[caller](f"{tmp_path}/link")
+    assert ("other users can modify it" in failed_script_checks(text % "enable_script_security")) is is_rejected
+    assert failed_script_checks(text % "") == ""
+
+
+def test_script_security_requires_the_default_user_and_is_reported():
+    proposal, _ = imported("global_defs { enable_script_security }\n" + script() + instance(TRACKS))
+    assert "id keepalived_script" in [each.test for each in proposal.requirements]
+    assert "does not repeat this check" in said(proposal, Verdict.DIFFERS)
 
 
 # -- reading
