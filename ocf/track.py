@@ -5,6 +5,7 @@ on the attribute.
 """
 
 import contextlib
+import errno
 import fcntl
 import grp
 import os
@@ -23,7 +24,7 @@ from pathlib import Path
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib.cluster_tools import call_tool
-from ocf.lib.program_output import read_until_exit
+from ocf.lib.program_output import discard_later_output, read_until_exit
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.state_file import read_state, write_state
 
@@ -66,15 +67,27 @@ def _script(call: Call) -> str:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             return f"timed out after {call.number('timeout')} s"
+        finally:
+            discard_later_output(process)
     return f"exit code {process.returncode} {' '.join(said.split())}".strip() if process.returncode else ""
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
+    words = shlex.split(call.text("script"))
+    try:
+        return _spawn(call, words)
+    except OSError as error:
+        if error.errno != errno.ENOEXEC:
+            raise
+    return _spawn(call, ["/bin/sh", "-c", shlex.join(words)])  # a script without `#!`
+
+
+def _spawn(call: Call, words: list[str]) -> "subprocess.Popen[bytes]":
     user = pwd.getpwnam(call.text("user")) if call.text("user") else _default_user()
     group = grp.getgrnam(call.text("group")).gr_gid if call.text("group") else user.pw_gid
     other = user.pw_uid != os.geteuid() or bool(call.text("group"))
     return subprocess.Popen(
-        shlex.split(call.text("script")),
+        words,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 import msgspec
 
-from ocf.lib.program_output import read_until_exit
+from ocf.lib.program_output import discard_later_output, read_until_exit
 
 USERS = ("hacluster", "nobody")
 """If this process is root, agents run as the first of these users that exists."""
@@ -68,6 +68,7 @@ def run(wanted: AlertRun) -> AlertEnded:
         with _spawn([wanted.path], environment) as process:
             try:
                 (output,) = read_until_exit(process, b"", wanted.timeout_ms / 1000, OUTPUT_BYTES)
+                discard_later_output(process)
             except subprocess.TimeoutExpired:
                 with suppress(PermissionError):
                     os.killpg(process.pid, signal.SIGKILL)  # Also kills processes that cleared their environment.

@@ -53,6 +53,32 @@ def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: f
     return [bytes(kept) for kept in outputs.values()]
 
 
+def discard_later_output(process: "subprocess.Popen[bytes]") -> None:
+    """Keep draining a finished program's standard output for as long as a daemon that it started has the pipe open.
+
+    Closing the pipe would kill that daemon with SIGPIPE at its next write.
+    """
+    assert process.stdout is not None
+    poller = select.poll()
+    poller.register(process.stdout, select.POLLHUP)
+    if not poller.poll(0):
+        os.set_blocking(process.stdout.fileno(), True)
+        start_detached("cat", process.stdout.fileno())
+
+
+def start_detached(program: str, stdin: int = subprocess.DEVNULL) -> None:
+    """Start a program in its own session with a clean environment, without waiting for it or reading its output."""
+    subprocess.run(
+        ["setsid", "--fork", program],
+        stdin=stdin,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        cwd="/",
+        env={},
+        check=False,
+    )
+
+
 def _read_available(number: int, kept: bytearray, most: int) -> bool:
     """Append available data from a pipe to `kept`. Return False if the pipe is empty or closed."""
     try:
