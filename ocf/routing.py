@@ -16,6 +16,11 @@ _VERBS = ("add", "append", "prepend")
 _PREFERENCE = ("preference", "priority", "pref", "prio", "order")
 _IPV6 = re.compile(r"[0-9a-f.]*:[0-9a-f.]*:[0-9a-f:.]*(/\d+)?", re.IGNORECASE)
 _ALREADY_EXISTS = ("File exists",)
+_UNREACHABLE = re.compile(
+    "Network is (unreachable|down)|No route to host|Nexthop has invalid gateway|is not up|Cannot find device"
+    "|No such device|Invalid (prefsrc|source) address"
+)
+"""The errors that occur while an interface, or its link or address, is missing."""
 _REFUSED = ("not permitted", "Permission denied")
 """The errors that make a removal fail. Any other error means that the entry does not exist."""
 
@@ -73,18 +78,27 @@ def _add(call: Call) -> Exit:
     Record in the state file which of them a stop must remove.
     """
     for command in _commands(call):
-        recorded = _recorded(call)
-        if command in recorded:
-            iproute.change(*command, harmless=_ALREADY_EXISTS)
-            continue
-        _record(call, [*recorded, command])  # first, in case the agent is killed
-        is_ours = False
         try:
-            is_ours = iproute.change(*command, harmless=_ALREADY_EXISTS) or ("protocol", _PROTOCOL) in pairwise(command)
-        finally:
-            if not is_ours:
-                _record(call, recorded)
+            _add_entry(call, command)
+        except agent.AgentError as error:
+            if not (call.flag("retry_unreachable") and _UNREACHABLE.search(error.reason)):
+                raise
+            sys.stderr.write(f"{error.reason} (the next monitor will retry)\n")
     return Exit.OK
+
+
+def _add_entry(call: Call, command: list[str]) -> None:
+    recorded = _recorded(call)
+    if command in recorded:
+        iproute.change(*command, harmless=_ALREADY_EXISTS)
+        return
+    _record(call, [*recorded, command])  # first, in case the agent is killed
+    is_ours = False
+    try:
+        is_ours = iproute.change(*command, harmless=_ALREADY_EXISTS) or ("protocol", _PROTOCOL) in pairwise(command)
+    finally:
+        if not is_ours:
+            _record(call, recorded)
 
 
 def _start(call: Call) -> Exit:
@@ -128,6 +142,14 @@ AGENT = Agent(
             "Rules",
             "Semicolon-separated arguments for 'ip rule add'. Each rule needs a preference, such as:\n"
             "from 192.0.2.10 table 7 preference 100",
+        ),
+        Parameter(
+            "retry_unreachable",
+            "Retry unreachable routes",
+            "Do not fail if the interface, gateway or source address of a route is unavailable. Log the error\n"
+            "instead, and retry at each monitor.",
+            "boolean",
+            "false",
         ),
     ),
     actions=(

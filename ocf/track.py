@@ -23,6 +23,7 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import iproute
 from ocf.lib.cluster_tools import call_tool
 from ocf.lib.program_output import discard_later_output, read_until_exit
 from ocf.lib.run_program import SYSTEM_PATH
@@ -113,7 +114,13 @@ def _interface(call: Call) -> str:
             answer = fcntl.ioctl(asking, _SIOCGIFFLAGS, struct.pack("16s24x", call.text("interface").encode()))
         except OSError:
             return "there is no such interface"
-    return "" if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING == _UP_AND_RUNNING else "the link is down"
+    if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING != _UP_AND_RUNNING:
+        return "the link is down"
+    if not (version := call.text("ip_version")):
+        return ""
+    listing = iproute.ip(f"-{version}", "-oneline", "address", "show", "dev", call.text("interface")).stdout
+    own = set(re.findall(r" inet6? ([^\s/]+)", listing)) - set(call.text("virtual_ips").split())
+    return "" if own else f"the interface has no IPv{version} address of its own"
 
 
 def _process(call: Call) -> str:
@@ -210,6 +217,8 @@ def _validate(call: Call) -> None:
     for name in ("rise", "fall", "timeout"):
         if call.number(name) < 1:
             fail(Exit.NOT_CONFIGURED, f"parameter {name}: {call.text(name)!r} is less than 1")
+    if call.text("ip_version") not in ("", "4", "6"):
+        fail(Exit.NOT_CONFIGURED, f"parameter ip_version: {call.text('ip_version')!r} is neither 4 nor 6")
     if call.text("param_match") not in _MATCHES:
         fail(
             Exit.NOT_CONFIGURED, f"parameter param_match: {call.text('param_match')!r} is not exact, partial or initial"
@@ -276,6 +285,12 @@ AGENT = Agent(
         Parameter("group", "Script group", "The group to run the script as. Defaults to the user's primary group."),
         Parameter(
             "interface", "Network interface", "The interface to check. It is healthy if it is up and has a carrier."
+        ),
+        Parameter("ip_version", "Required address", "Set to 4 or 6 to also require such an address on the interface."),
+        Parameter(
+            "virtual_ips",
+            "Addresses to ignore",
+            "Space-separated addresses, as ip(8) prints them, that do not count for the 'ip_version' parameter.",
         ),
         Parameter(
             "process",

@@ -61,6 +61,9 @@ def test_track_applies_rise_and_fall_and_reports_only_changes(here: Room) -> Non
         ({"script": "sh -c 'test $(id -un) = nobody'", "user": "nobody"}, "1"),
         ({"script": "true", "init_fail": "true", "rise": "2"}, "0"),
         ({"interface": "eth0"}, "1"),
+        ({"interface": "eth0", "ip_version": "4", "virtual_ips": "192.0.2.10"}, "1"),
+        ({"interface": "eth0", "ip_version": "4", "virtual_ips": "192.0.2.1"}, "0"),
+        ({"interface": "eth0", "ip_version": "6"}, "1"),
         ({"interface": "eth9"}, "0"),
         ({"process": "sleep", "quorum": "3"}, "1"),
         ({"process": "sleep", "quorum_max": "2"}, "0"),
@@ -78,6 +81,17 @@ def test_track_rejects_a_reserved_name_only_in_validation(here: Room) -> None:
     given = {"name": "maintenance", "file": "/no/such/file"}
     assert "controls the whole node" in here.agent("validate-all", given, type="track").reason
     assert look(here, "start", **given) == "0"
+
+
+@pytest.mark.parametrize("fault", ["ip address flush dev eth0", "ip link set dev eth0 down"])
+def test_routing_retries_a_route_until_the_network_is_back(here: Room, fault: str) -> None:
+    given = {"routes": "10.1.0.0/16 via 192.0.2.2; 10.2.0.0/16 dev eth0 src 192.0.2.1", "retry_unreachable": "true"}
+    here.run(fault)
+    assert here.agent("start", given, type="routing").code == 0
+    here.run("ip link set dev eth0 up; ip address replace 192.0.2.1/24 dev eth0")
+    assert here.agent("monitor", given, type="routing", OCF_RESKEY_CRM_meta_interval="5000").code == 0
+    assert here.run("ip route").count(".0.0/16") == 2
+    assert here.agent("start", {**given, "routes": "10.3.0.0/16 nonsense"}, type="routing").code == 1
 
 
 def test_routing_start_is_idempotent_and_stop_keeps_the_hosts_routes(here: Room) -> None:

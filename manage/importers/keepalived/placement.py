@@ -28,7 +28,7 @@ _STAYS_MAX = 400_000
 _MEMBERS_MAX = 2000
 
 _Key = tuple[str, str, int]
-"""Identifies a check by its type, its name and the multiplier for a tracked file's value."""
+"""Identifies a check by its type, its name, and a file's multiplier or the IP version that an interface needs."""
 
 
 class Placement:
@@ -53,6 +53,12 @@ class Placement:
             for name, parameters in own_interfaces(one).items()
         }
         """The owning instance and base interface of each VMAC interface, by node and interface name."""
+        self._virtual_ips: dict[_Key, dict[str, None]] = {}
+        """The virtual IPs that each check of an interface's own address must ignore."""
+        for one in (one for each in services for router in each.routers for one in router.values()):
+            for address in one.addresses:
+                key = ("interface", address.options.get("dev", one.interface), 6 if address.is_ipv6 else 4)
+                self._virtual_ips.setdefault(key, {})[address.ip] = None
         checks: dict[_Key, dict[str, Check]] = {}
         for service in services:
             for node in service.nodes:
@@ -90,15 +96,18 @@ class Placement:
                     check = link_of(check.place, below).check
                 weight = 1 if each.weight is None else each.weight
                 factor = weight * self._scale * (-1 if each.reverse else 1) if check.kind == "file" and weight else 1
-                key = (check.kind, check.name, factor)
+                key = (check.kind, check.name, int(check.parameters.get("ip_version", factor)))
                 found.setdefault((key, bool(weight)), replace(each, check=check, weight=weight))
-        return [(key, each) for (key, _), each in found.items()]
+        # A check of an interface's address includes its link.
+        implied = {(kind, name, 1) for (kind, name, version), _ in found if kind == "interface" and version != 1}
+        return [(key, each) for (key, _), each in found.items() if key not in implied or each.weight or each.reverse]
 
     def _track(self, key: _Key, by_node: dict[str, Check]) -> None:
         objects, (kind, name, factor) = self._objects, key
         wanted = {"interface": f"link-{name}", "delay": f"up-for-{name}s"}.get(kind, name)
         attribute = self._attributes[key] = objects.attribute(wanted)
-        more = {"multiplier": str(factor)} if factor != 1 else {}
+        more = {"multiplier": str(factor)} if kind == "file" and factor != 1 else {}
+        more |= {"virtual_ips": " ".join(self._virtual_ips[key])} if key in self._virtual_ips else {}
         parameters = {node: {"name": attribute, **check.parameters, **more} for node, check in by_node.items()}
         timeout_s = max(30, *(int(each.get("timeout", 0)) + 20 for each in parameters.values()))
         interval_s = min(check.interval_s for check in by_node.values())
@@ -108,7 +117,7 @@ class Placement:
             if check.command is not None:
                 require_script(node, check.command, CHECK_SCRIPT_ADVICE, objects)
             elif kind == "interface":
-                require_interface(node, name, objects)
+                require_interface(node, name, objects, check.parameters.get("ip_version", ""))
             elif kind in ("process", "file"):
                 objects.note(Verdict.DIFFERS, check.place, "tracked processes and files are polled once a second")
 

@@ -11,6 +11,10 @@ from manage.importers.keepalived.vrrp_groups import Router, Service
 from manage.importers.proposal import NotImported, Verdict
 
 _MONITOR_S = 5
+_IP_OPTIONS = f"meta failure-timeout=60s {operations(_MONITOR_S)}"
+"""A start fails if the interface disappears before its check notices. That must not ban the node permanently."""
+_VMAC_OPTIONS = f"meta failure-timeout=15min {operations(_MONITOR_S)}"
+"""Retries are rare, because each one interrupts the service if a switch drops the virtual MAC address."""
 _LABEL_LETTERS = 15
 _LEFT_OUT = ("peer", "home", "mngtmpaddr", "autojoin", "scope")
 
@@ -22,7 +26,7 @@ def members(service: Service, objects: ResourceBuilder) -> list[str]:
         by_ip = {node: {each.ip: each for each in instance.addresses} for node, instance in router.items()}
         for ip in next(iter(by_ip.values())):
             by_node = {node: _parameters(node, router[node], by_ip[node][ip], objects) for node in router}
-            found.append(objects.primitive(f"ip-{ip}", "IPaddr2", by_node, operations(_MONITOR_S)))
+            found.append(objects.primitive(f"ip-{ip}", "IPaddr2", by_node, _IP_OPTIONS))
     routing = {node: _routing(service.instances_on(node), objects) for node in service.nodes}
     if any(routing.values()):
         found.append(objects.primitive(f"routing-{service.name}", "routing", routing, operations(_MONITOR_S)))
@@ -36,12 +40,16 @@ def own_interfaces(instance: Instance) -> dict[str, dict[str, str]]:
     return {each["name"]: each for each in (*own, *made) if each}
 
 
-def require_interface(node: str, name: str, objects: ResourceBuilder) -> None:
-    """Add a preflight check that a network interface exists on a node.
+def require_interface(node: str, name: str, objects: ResourceBuilder, ip_version: str = "") -> None:
+    """Add a preflight check that a network interface exists on a node, optionally with an address.
 
     The check often also reveals that a keepalived.conf was assigned to the wrong node.
     """
     objects.require(node, f"test -e /sys/class/net/{shlex.quote(name)}", f"there is no interface {name}")
+    if ip_version:
+        test = f"ip -{ip_version} -oneline address show dev {shlex.quote(name)} | grep -q ."
+        text = f"{name} has no IPv{ip_version} address, so its virtual IPs cannot start on this node"
+        objects.require(node, test, text, is_advisory=True)
 
 
 def _vmac_for(instance: Instance, address: Address) -> dict[str, str]:
@@ -69,7 +77,7 @@ def _vmacs(router: Router, objects: ResourceBuilder) -> list[str]:
     found = []
     for number, usual in enumerate(next(iter(by_node.values()))):
         parameters = {node: each[number] for node, each in by_node.items()}
-        found.append(objects.primitive(f"mac-{usual['name']}", "vmac", parameters, operations(_MONITOR_S)))
+        found.append(objects.primitive(f"mac-{usual['name']}", "vmac", parameters, _VMAC_OPTIONS))
         place = first.places.get("use_vmac", first.place)
         objects.note(
             Verdict.SAME,
@@ -122,10 +130,13 @@ def _routing(instances: list[Instance], objects: ResourceBuilder) -> dict[str, s
     for instance in instances:
         for word in ("virtual_routes", "virtual_rules"):
             if word in instance.places:
-                text = "routes and rules fail over with the virtual IPs, and are restored if they are removed"
+                text = "routes and rules fail over with the virtual IPs"
                 objects.note(Verdict.SAME, instance.places[word], text)
-                text = "if the kernel rejects a route or rule, the start fails; keepalived only logged the error"
+                text = (
+                    f"a route that is missing or has an unreachable gateway is retried every {_MONITOR_S} seconds. "
+                    "Any other error in a route or rule fails the start, whereas keepalived only logged it"
+                )
                 objects.note(Verdict.DIFFERS, instance.places[word], text)
     routes = "; ".join(route for instance in instances for route in instance.routes)
     rules = "; ".join(rule for instance in instances for rule in instance.rules)
-    return {name: value for name, value in (("routes", routes), ("rules", rules)) if value}
+    return ({"routes": routes, "retry_unreachable": "true"} if routes else {}) | ({"rules": rules} if rules else {})

@@ -391,8 +391,12 @@ class Settings:
         routes = (line.words for each in block.inner if each.keyword == "virtual_routes" for line in each.inner)
         links += [words[words.index("dev") + 1] for words in routes if "dev" in words[:-1] and "no_track" not in words]
         links = [name for name in links if name != instance.interface]
-        links += [instance.interface] if instance.interface and "dont_track_primary" not in entries else []
         instance.tracked += [link_of(instance.places.get("interface", block.place), name) for name in links]
+        if "dont_track_primary" in entries:
+            text = "with dont_track_primary, the virtual IPs also stay on a node whose interface loses its own address"
+            self._note(Verdict.DIFFERS, entries["dont_track_primary"].place, text)
+        elif instance.interface:
+            instance.tracked.append(_own_interface(instance, block))
         instance.notify = self._notify(entries)
         self.instances[name] = instance
 
@@ -560,6 +564,18 @@ def virtual_mac(instance: Instance, address: network.Address | None = None) -> s
 def link_of(place: Place, interface: str) -> Tracked:
     """Return a mandatory check of an interface's link state."""
     return Tracked(place, Check(place, "interface", interface, {"interface": interface}))
+
+
+def _own_interface(instance: Instance, block: Statement) -> Tracked:
+    """Return the check of the interface on which an instance sends its advertisements.
+
+    keepalived needs a source address on that interface, unless the file specifies one or keepalived generates one.
+    """
+    link = link_of(instance.places["interface"], instance.interface)
+    has_source = any(each.keyword in ("unicast_src_ip", "mcast_src_ip") for each in block.inner)
+    if not has_source and not (instance.vmac and instance.ip_version == 6):
+        link.check.parameters["ip_version"] = str(instance.ip_version)
+    return link
 
 
 def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:

@@ -208,7 +208,7 @@ def test_instances_with_equal_priorities_start_on_one_node_and_stay_where_they_a
 def test_per_node_differences_become_rules():
     proposal, _ = imported(instance(), instance(name="other").replace("eth0", "ens3"))
     (line,) = (line for line in proposal.lines if line.startswith("primitive ip-"))
-    assert "params 2: rule #uname eq n2 nic=ens3 params 1: ip=192.0.2.10 cidr_netmask=24 nic=eth0 op " in line
+    assert "params 2: rule #uname eq n2 nic=ens3 params 1: ip=192.0.2.10 cidr_netmask=24 nic=eth0 meta " in line
     assert "location cl-track-link-ens3-nodes cl-track-link-ens3 rule -inf: #uname ne n2" in proposal.lines
 
 
@@ -238,7 +238,10 @@ def test_address_options_are_kept_and_the_mac_moves_only_with_use_vmac():
     ],
 )  # fmt: skip
 def test_routes_are_converted_to_ip_syntax(theirs, ours):
-    assert parameters(instance(f"virtual_routes {{ {theirs} }}"))["routing-web"] == {"routes": ours}
+    assert parameters(instance(f"virtual_routes {{ {theirs} }}"))["routing-web"] == {
+        "routes": ours,
+        "retry_unreachable": "true",
+    }
 
 
 def test_rules_get_the_preferences_that_keepalived_gives():
@@ -581,6 +584,13 @@ def test_script_security_requires_the_default_user_and_is_reported():
     proposal, _ = imported("global_defs { enable_script_security }\n" + script() + instance(TRACKS))
     assert "id keepalived_script" in [each.test for each in proposal.requirements]
     assert "does not repeat this check" in said(proposal, Verdict.DIFFERS)
+
+
+def test_interface_needs_an_address_of_its_own_unless_the_source_address_is_configured():
+    found = parameters(instance() + instance(name="six", address="fd00::1", number=52))
+    assert found["track-link-eth0"].items() >= {"ip_version": "4", "virtual_ips": "192.0.2.10"}.items()
+    assert found["track-link-eth0-2"].items() >= {"ip_version": "6", "virtual_ips": "fd00::1"}.items()
+    assert "ip_version" not in parameters(instance("unicast_src_ip 192.0.2.1"))["track-link-eth0"]
 
 
 # -- reading
