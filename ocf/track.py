@@ -25,7 +25,7 @@ from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import iproute
 from ocf.lib.cluster_tools import call_tool
-from ocf.lib.program_output import discard_later_output, read_until_exit
+from ocf.lib.program_output import discard_later_output, read_until_exit, start_detached
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.state_file import read_state, write_state
 
@@ -184,12 +184,21 @@ def _publish(call: Call, memory: _CheckState) -> Exit:
 
     A failed update is retried by the next monitor.
     """
+    _save(call, memory)
     if memory.told_at < 0 or time.monotonic() - memory.told_at > _REFRESH_S:
+        for program in call.text("on_update").split():
+            start_detached(program)
         if wrong := call_tool(_TOOL, "--name", call.text("name"), f"--update={memory.value}"):
             sys.stderr.write(f"{wrong}\n")
-        memory = replace(memory, told_at=-1 if wrong else time.monotonic())
-    write_state(_state(call), f"{memory.value} {memory.against} {memory.told_at}\n")
+        _save(call, replace(memory, told_at=-1 if wrong else time.monotonic()))
     return Exit.OK
+
+
+def _save(call: Call, memory: _CheckState) -> None:
+    """Replace the state file atomically. The notify programs of keepalived imports read its first word."""
+    draft = _state(call).with_suffix(".new")
+    write_state(draft, f"{memory.value} {memory.against} {memory.told_at}\n")
+    draft.replace(_state(call))
 
 
 def _state(call: Call) -> Path:
@@ -363,6 +372,12 @@ AGENT = Agent(
             "result of the first\ncheck determines the attribute's initial value.",
             "boolean",
             "false",
+        ),
+        Parameter(
+            "on_update",
+            "Programs to notify",
+            "Space-separated paths of programs to start in the background, as root and without arguments. They are\n"
+            "started whenever the result changes, and once a minute.",
         ),
     ),
     actions=(

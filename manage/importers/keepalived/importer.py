@@ -36,6 +36,8 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     found = services(machines, remarks)
     _refuse_known_addresses(found, copy)
     objects = ResourceBuilder(copy, remarks)
+    for service in found:
+        service.group_id = objects.new_id(service.name, may_be_taken=not service.addresses)
     placement = Placement(found, objects)
     servers = VirtualServers(machines, found, objects)
     for service in found:
@@ -59,11 +61,11 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
 
 
 def _add(service: Service, placement: Placement, servers: VirtualServers, objects: ResourceBuilder) -> None:
-    group = objects.new_id(service.name, may_be_taken=not service.addresses)
+    group = service.group_id
     parts = members(service, objects)
-    if notify_scripts.is_wanted(service) or not parts:
+    if service.notify_program or not parts:
         parts.append(notify_scripts.marker(service, group, objects))
-    if notify_scripts.is_wanted(service):
+    if service.notify_program:
         notify_scripts.alert(service, group, parts, placement, objects)
     parts += servers.member(service, group)
     stickiness = placement.stickiness(service, len(parts))

@@ -1,7 +1,8 @@
-"""Convert keepalived notify scripts to an alert that calls them with keepalived's state names.
+"""Convert keepalived notify scripts to a program that calls them with keepalived's state names.
 
-Alerts run unprivileged, concurrently and in any order, so the generated program does not trust the event. It reruns
-itself through sudo without arguments, reads the node's state under a lock, and calls the scripts only on a change.
+An alert runs the program when a resource starts or stops, and the `track` agent runs it when a check's result changes.
+These runs are concurrent and unordered, so the program does not trust the event. It reads the node's state under a
+lock, and calls the scripts only on a change. Alerts are unprivileged, so the program first reruns itself through sudo.
 """
 
 from __future__ import annotations
@@ -11,14 +12,16 @@ from collections.abc import Mapping, Sequence
 
 from manage.importers.keepalived.files_per_node import short_name
 from manage.importers.keepalived.placement import Placement
-from manage.importers.keepalived.preprocessor import HOME
 from manage.importers.keepalived.resource_builder import ResourceBuilder, operations
 from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, Command, require_script
+from manage.importers.keepalived.settings import Instance
 from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import Verdict
 
 _STATES = ("MASTER", "BACKUP", "FAULT", "STOP")
 _USER = "hacluster"
+_WAIT_S = 60
+"""The time after which the next script starts. The previous script is not killed, because it may run a service."""
 _PROGRAM = """\
 #!/bin/sh
 # Runs the notify scripts of {group} when its state on this node has changed. Made by 'crm configure import'.
@@ -28,25 +31,33 @@ if [ "$(id -u)" != 0 ]; then
     *) exit 0 ;;
     esac
 fi
-PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+export HOME=~root USER=root PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 usual=root; id keepalived_script >/dev/null 2>&1 && usual=keepalived_script
+exec </dev/null >/dev/null 2>&1; cd /; umask 027; renice 0 $$
+result() {{
+    read -r value rest <"/run/resource-agents/track-track-$1.state" ||
+        value=$(attrd_updater --quiet --query --name "$1")
+    case ${{value#-}} in "" | *[!0-9]*) return 1 ;; esac
+}}
+run() {{
+    timeout {wait_s} setsid --fork --wait "$@" 9>&- ||
+        logger -t notify-{group} "a script for the state $state failed or is still running (status $?)"
+}}
+enter() {{
+    state=$1; echo "$state" >{memory}
+{calls}}}
 exec 9>>{memory}; flock 9
-last=$(cat {memory}) state=BACKUP
-{needs}[ -e {marker} ] && state=MASTER
-[ "$state" = "${{last:-STOP}}" ] && exit 0
-echo "$state" >{memory}
-{{
-{calls}}} 9>&-
+last=$(cat {memory}) new=BACKUP
+{needs}[ -e {marker} ] && new=MASTER
+case ${{last:-STOP}}:$new in
+"$new:$new") exit 0 ;;
+STOP:MASTER | FAULT:MASTER | MASTER:STOP) enter BACKUP ;;
+esac
+enter $new
 """
 _NEED = """\
-value=$(attrd_updater --quiet --query --name {name} 2>/dev/null)
-[ -n "$value" ] || state=STOP; [ "$state" = STOP ] || [ "$value" {test} ] || state=FAULT
+result {name} || new=STOP; [ $new = STOP ] || [ "$value" {test} ] || new=FAULT
 """
-
-
-def is_wanted(service: Service) -> bool:
-    """Return whether a service has any notify scripts."""
-    return any(scripts for node in service.nodes for _, _, scripts in _scripts(service, node))
 
 
 def marker(service: Service, group: str, objects: ResourceBuilder) -> str:
@@ -65,7 +76,7 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
     `members` lists resources of the service's group in start order. The alert reacts when the last of them starts,
     which means that all virtual IPs are up, and when the first stops.
     """
-    path = f"{HOME}/notify-{group}"
+    path = service.notify_program
     objects.lines.append(f"alert {objects.new_id(f'notify-{group}')} {path} meta timeout=300s select resources")
     events = f"start:{members[-1]} | stop:{members[0]} | start:track-* | stop:track-*"
     others = [node for node in objects.members if node not in service.nodes]
@@ -77,10 +88,11 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
         group=group,
         events=events,
         path=path,
+        wait_s=_WAIT_S,
         memory=f"/run/notify-{group}.state",
         marker=_marker(group),
         needs=_by_node(needs | dict.fromkeys(others, "exit 0\n")),
-        calls=_by_node({node: _calls(service, node) for node in service.nodes}),
+        calls=_by_node({node: _calls(service, node, placement) for node in service.nodes}),
     )
     objects.file(path, program, 0o755)
     grant = f'{_USER} ALL = (root) NOPASSWD: {path} ""\n'
@@ -89,15 +101,11 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
         objects.require(node, f"command -v sudo && id {_USER}", f"notify scripts need sudo and the user {_USER}")
         for command in (command for _, _, scripts in _scripts(service, node) for command in scripts.values()):
             require_script(node, command, NOTIFY_SCRIPT_ADVICE, objects)
-            text = (
-                "a cluster alert now runs keepalived's notify scripts through sudo, with the same arguments "
-                "and user as before"
-            )
+            text = "notify scripts are called for MASTER, BACKUP, FAULT and STOP with the same arguments and user"
             objects.note(Verdict.SAME, command.place, text)
     text = (
-        "notify scripts run sequentially. They receive FAULT when a node loses its virtual IPs because "
-        "of a failed check, or when a check fails at startup. They do not receive FAULT when a check "
-        "fails later on a backup node. A node that shuts down reports BACKUP before STOP"
+        f"notify scripts run sequentially, unless one takes more than {_WAIT_S} seconds. An active node that shuts "
+        "down reports BACKUP before STOP. Even a node with priority 255 reports BACKUP before MASTER"
     )
     objects.note(Verdict.DIFFERS, None, text)
 
@@ -106,14 +114,14 @@ def _marker(group: str) -> str:
     return f"/run/resource-agents/master-{group}"
 
 
-def _scripts(service: Service, node: str) -> list[tuple[tuple[str, str], int, dict[str, Command]]]:
+def _scripts(service: Service, node: str) -> list[tuple[tuple[str, str], Instance | None, dict[str, Command]]]:
     """Return the notify scripts of each of a service's VRRP instances on a node, and of its sync group.
 
-    Each item is ((type, name), priority, scripts).
+    Each item is ((type, name), instance, scripts).
     """
-    found = [(("INSTANCE", each.name), each.priority, each.notify) for each in service.instances_on(node)]
+    found = [(("INSTANCE", each.name), each, each.notify) for each in service.instances_on(node)]
     group = service.groups.get(node)
-    return found + ([(("GROUP", group.name), 0, group.notify)] if group else [])
+    return [*found, *([(("GROUP", group.name), None, group.notify)] if group else [])]
 
 
 def _by_node(texts: Mapping[str, str]) -> str:
@@ -127,22 +135,31 @@ def _by_node(texts: Mapping[str, str]) -> str:
     return f"case $(uname -n) in\n{own}*)\n{usual};;\nesac\n" if own else usual
 
 
-def _calls(service: Service, node: str) -> str:
+def _calls(service: Service, node: str, placement: Placement) -> str:
     scripts = _scripts(service, node)
     cases = ""
     for state in _STATES:
         calls = [_call(each[word]) for _, _, each in scripts if (word := f"notify_{state.lower()}") in each]
         cases += f"    {state}) {'; '.join(calls)} ;;\n" if calls else ""
     always = "".join(
-        f'    {_call(each["notify"])} {shlex.join(who)} "$state" {priority}\n'
-        for who, priority, each in scripts
+        f'{_priority(instance, node, placement)}    {_call(each["notify"])} {shlex.join(who)} "$state" $priority\n'
+        for who, instance, each in scripts
         if "notify" in each
     )
     return (f"    case $state in\n{cases}    esac\n" if cases or not always else "") + always
 
 
+def _priority(instance: Instance | None, node: str, placement: Placement) -> str:
+    """Return the shell lines that calculate an instance's effective priority. A sync group has the priority 0."""
+    weights = placement.weights(instance, node) if instance else []
+    lines = [f"priority={instance.priority if instance else 0}"]
+    lines += [f"result {name} && priority=$((priority + {term}))" for name, term in weights]
+    lines += ["priority=$((priority < 1 ? 1 : priority > 254 ? 254 : priority))"] if weights else []
+    return "".join(f"    {line}\n" for line in lines)
+
+
 def _call(command: Command) -> str:
     if command.account == ("root",):
-        return shlex.join(command.words)
+        return f"run {shlex.join(command.words)}"
     user, *group = map(shlex.quote, command.account) if command.account else ['"$usual"']
-    return f"runuser -u {user}{''.join(f' -g {each}' for each in group)} -- {shlex.join(command.words)}"
+    return f"run runuser -u {user}{''.join(f' -g {each}' for each in group)} -- {shlex.join(command.words)}"

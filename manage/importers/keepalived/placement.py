@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed, operations
 from manage.importers.keepalived.resources import own_interfaces, require_interface
 from manage.importers.keepalived.script_checks import CHECK_SCRIPT_ADVICE, require_script
-from manage.importers.keepalived.settings import OWNER, Check, Tracked, link_of
+from manage.importers.keepalived.settings import OWNER, Check, Instance, Tracked, link_of
 from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import NotImported, Verdict
 from manage.language.word_splitting import quote
@@ -59,11 +59,15 @@ class Placement:
             for address in one.addresses:
                 key = ("interface", address.options.get("dev", one.interface), 6 if address.is_ipv6 else 4)
                 self._virtual_ips.setdefault(key, {})[address.ip] = None
+        self._notified: dict[_Key, dict[str, None]] = {}
+        """The notify programs whose state depends on each check."""
         checks: dict[_Key, dict[str, Check]] = {}
         for service in services:
             for node in service.nodes:
                 for key, tracked in self._tracked(service, node):
                     checks.setdefault(key, {})[node] = tracked.check
+                    if service.notify_program and _can_fault(tracked):
+                        self._notified.setdefault(key, {})[service.notify_program] = None
                 if delay_s := _delay_s(service):
                     checks.setdefault(("delay", str(delay_s), 1), {})[node] = _delay(service, delay_s)
         self._attributes: dict[_Key, str] = {}
@@ -83,8 +87,15 @@ class Placement:
         If several VRRP instances of a sync group track the same check, the first weight is used. A check that is
         mandatory for any instance is mandatory for the service.
         """
+        found = self._tracked_by(service.instances_on(node), node)
+        if service.notify_program and not any(_can_fault(each) for _, each in found):
+            # The notify program needs a running check to distinguish BACKUP from STOP.
+            found.append((("interface", "lo", 1), link_of(service.first.place, "lo")))
+        return found
+
+    def _tracked_by(self, instances: Sequence[Instance], node: str) -> list[tuple[_Key, Tracked]]:
         found: dict[tuple[_Key, bool], Tracked] = {}
-        for instance in service.instances_on(node):
+        for instance in instances:
             for each in instance.tracked:
                 check = each.check
                 if check.kind == "interface" and (node, check.name) in self._made:
@@ -108,6 +119,7 @@ class Placement:
         attribute = self._attributes[key] = objects.attribute(wanted)
         more = {"multiplier": str(factor)} if kind == "file" and factor != 1 else {}
         more |= {"virtual_ips": " ".join(self._virtual_ips[key])} if key in self._virtual_ips else {}
+        more |= {"on_update": " ".join(self._notified[key])} if key in self._notified else {}
         parameters = {node: {"name": attribute, **check.parameters, **more} for node, check in by_node.items()}
         timeout_s = max(30, *(int(each.get("timeout", 0)) + 20 for each in parameters.values()))
         interval_s = min(check.interval_s for check in by_node.values())
@@ -129,6 +141,20 @@ class Placement:
                 found.append((self._attributes[key], f"{'!=' if each.reverse else '='} {int(key[0] != 'file')}"))
             elif key[0] == "file":
                 found.append((self._attributes[key], f"-ge {-253 * self._scale}"))
+        return found
+
+    def weights(self, instance: Instance, node: str) -> list[tuple[str, str]]:
+        """Return each node attribute that adjusts an instance's priority, with the adjustment in shell arithmetic.
+
+        The variable `value` stands for the attribute's value.
+        """
+        found = []
+        for key, each in self._tracked_by([instance], node):
+            if each.weight and key[0] == "file":
+                found.append((self._attributes[key], f"value / {self._scale}"))
+            elif each.weight:
+                weight = -each.weight if each.reverse else each.weight
+                found.append((self._attributes[key], f"(value == {int(each.weight > 0)}) * {weight}"))
         return found
 
     def stickiness(self, service: Service, members: int) -> int:
@@ -254,6 +280,11 @@ class Placement:
                     "after the import, the sum of the VRRP priority and the check weights is no longer "
                     "limited to the range 1 to 254",
                 )
+
+
+def _can_fault(tracked: Tracked) -> bool:
+    """Return whether a check can put a VRRP instance into the FAULT state."""
+    return not tracked.weight or tracked.check.kind == "file"
 
 
 def _joined(rules: list[tuple[str, str]]) -> list[tuple[str, str]]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from manage.importers.keepalived.preprocessor import HOME
 from manage.importers.keepalived.settings import Instance, Settings, SyncGroup
 from manage.importers.proposal import NotImported, PreviewNote, Verdict
 
@@ -18,6 +19,8 @@ class Service(Struct):
     routers: list[Router]
     groups: dict[str, SyncGroup]
     """The sync group definition on each node."""
+    group_id: str = ""
+    """The ID of the resource group, once the importer has allocated it."""
 
     @property
     def nodes(self) -> list[str]:
@@ -28,6 +31,13 @@ class Service(Struct):
     def first(self) -> Instance:
         """The first VRRP instance, whose file position is used in messages about the service."""
         return next(iter(self.routers[0].values()))
+
+    @property
+    def notify_program(self) -> str:
+        """The path of the generated program that calls the notify scripts, or "" if the service has no such scripts."""
+        instances = (each for router in self.routers for each in router.values())
+        has_scripts = any(each.notify for each in instances) or any(each.notify for each in self.groups.values())
+        return f"{HOME}/notify-{self.group_id}" if has_scripts else ""
 
     def instances_on(self, node: str) -> list[Instance]:
         """Return the service's VRRP instances on a node."""

@@ -365,27 +365,50 @@ def test_virtual_server_file_is_shared_and_stop_removes_only_its_own_servers():
         ]  # fmt: skip
 
 
+def notify_line(directory: Path, keyword: str = "notify", argument: str = "") -> str:
+    (directory / "tell").write_text(f'#!/bin/sh\necho "$@" >>{directory}/told\n')
+    (directory / "tell").chmod(0o755)
+    return f'{keyword} "{directory}/tell {argument}" root'
+
+
+def notified(program: str, directory: Path, results: dict[str, str], *, is_master=False, node="n1") -> list[str]:
+    """Run a generated notify program with the given check results, and return the calls that it makes."""
+    for name, value in results.items():
+        (directory / f"{node}-track-track-{name}.state").write_text(value and f"{value} 0 0\n")
+    marker = directory / f"{node}-master-web"
+    marker.touch() if is_master else marker.unlink(missing_ok=True)
+    (directory / "told").write_text("")
+    mocks = f"id() {{ echo 0; }}; uname() {{ echo {node}; }}; attrd_updater() {{ :; }}\n"
+    subprocess.run(
+        ["sh", "-c", mocks + re.sub("/run/(resource-agents/)?", f"{directory}/{node}-", program)], check=True
+    )
+    return (directory / "told").read_text().splitlines()
+
+
 def test_one_program_for_notify_scripts_serves_all_nodes(tmp_path):
-    texts = [instance(f"priority {priority}", "dont_track_primary", "notify /bin/echo root") for priority in (120, 90)]
+    texts = [instance(f"priority {priority}", "dont_track_primary", notify_line(tmp_path)) for priority in (120, 90)]
     program = imported(*texts, nodes=("n1", "n2", "n3"))[0].files[0].text
-    told = []
-    for node in ("n1", "n2.example.org", "n3"):
-        here = f"id() {{ echo 0; }}; uname() {{ echo {node}; }}\n" + program.replace("/run/", f"{tmp_path}/{node}-")
-        told.append(subprocess.run(["sh", "-c", here], check=True, capture_output=True, text=True).stdout)
-    assert told == ["INSTANCE web BACKUP 120\n", "INSTANCE web BACKUP 90\n", ""]
+    told = [notified(program, tmp_path, {"link-lo": "1"}, node=node) for node in ("n1", "n2.example.org", "n3")]
+    assert told == [["INSTANCE web BACKUP 120"], ["INSTANCE web BACKUP 90"], []]
 
 
+@pytest.mark.slow
 def test_notify_wrapper_reports_each_new_state_once(tmp_path):
-    told = f'"/bin/sh -c \'echo \\"$@\\" >>{tmp_path}/told\' sh'
-    text = instance("priority 120", f"notify {told} 'a;b'\" root", f'notify_fault {told} fault" root')
-    program = imported(text)[0].files[0].text.replace("/run/resource-agents", "/run").replace("/run/", f"{tmp_path}/")
-    program = f"id() {{ echo 0; }}; attrd_updater() {{ cat {tmp_path}/link; }}\n{program}"
-    for link, is_master in [("", 0), ("1", 0), ("1", 1), ("1", 1), ("0", 0), ("", 0)]:
-        (tmp_path / "link").write_text(link)
-        (tmp_path / "master-web").touch() if is_master else (tmp_path / "master-web").unlink(missing_ok=True)
-        subprocess.run(["sh", "-c", program], check=True)
-    states = [f"a;b INSTANCE web {state} 120" for state in ("BACKUP", "MASTER", "FAULT", "STOP")]
-    assert (tmp_path / "told").read_text().splitlines() == [*states[:2], "fault", *states[2:]]
+    text = instance(notify_line(tmp_path, argument="'a;b'"), notify_line(tmp_path, "notify_fault", "fault"))
+    program = imported(text)[0].files[0].text
+    assert parameters(text)["track-link-eth0"]["on_update"] == "/etc/keepalived/notify-web"
+    for link, is_master, states in [
+        ("", 0, ""), ("1", 0, "BACKUP"), ("1", 1, "MASTER"), ("1", 1, ""), ("0", 0, "fault FAULT"), ("1", 0, "BACKUP"),
+        ("0", 0, "fault FAULT"), ("1", 1, "BACKUP MASTER"), ("", 0, "BACKUP STOP"),
+    ]:  # fmt: skip
+        expected = [each if each == "fault" else f"a;b INSTANCE web {each} 100" for each in states.split()]
+        assert notified(program, tmp_path, {"link-eth0": link}, is_master=is_master) == expected
+
+
+@pytest.mark.parametrize(("weight", "value", "priority"), [("5", "1", 105), ("-5 reverse", "0", 105), ("-200", "0", 1)])
+def test_notify_script_receives_the_effective_priority(tmp_path, weight, value, priority):
+    program = imported(script(f"weight {weight}") + instance(TRACKS, notify_line(tmp_path)))[0].files[0].text
+    assert notified(program, tmp_path, {"link-eth0": "1", "check": value}) == [f"INSTANCE web BACKUP {priority}"]
 
 
 def test_virtual_servers_go_with_their_addresses_and_the_others_run_everywhere():
@@ -446,7 +469,7 @@ def test_duplicate_directives_resolve_as_in_keepalived(text, ignored):
 def test_vmac_of_another_instance_is_tracked_by_its_parent_interface():
     outer = instance("use_vmac", name="outer", address="198.51.100.1", number=7).replace("eth0", "eth1")
     _, copy = imported(outer + instance("state MASTER", "priority 100", "track_interface { vrrp.7 }"))
-    assert [where(copy, {"n1": {"link-eth1": link}, "n2": {"link-eth1": 1}}) for link in (1, 0)] == ["n1", "n2"]
+    assert [where(copy, {"n1": {"link-eth1-2": up}, "n2": {"link-eth1-2": 1}}) for up in (1, 0)] == ["n1", "n2"]
 
 
 def test_an_address_on_two_interfaces_is_refused_and_twice_on_one_is_added_once():
