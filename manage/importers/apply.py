@@ -44,13 +44,19 @@ def unmet_requirements(requirements: Sequence[Requirement]) -> list[str]:
     found: dict[str, list[str]] = {}
     for node in dict.fromkeys(each.node for each in requirements if each.node):
         own = [each for each in requirements if each.node == node]
-        # Run them in parallel, because some checks succeed only by timing out.
-        tests = (f"{{ {each.test}; }} </dev/null >/dev/null 2>&1 || echo {at} &" for at, each in enumerate(own))
-        (ran,) = run_on([node], ["sh"], _ASK_S, "\n".join([f"PATH=$PATH:{SYSTEM_PATH}", *tests, "wait", ""]).encode())
-        failed = [own[at].otherwise for at in sorted(int(word) for word in ran.out.split() if word.isdecimal())]
-        for text in [f"cannot run the preflight checks: {command_error_text(ran)}"] if ran.code else failed:
+        failed, error = run_tests(node, [each.test for each in own])
+        texts = [own[at].otherwise for at in sorted(failed)]
+        for text in [f"cannot run the preflight checks: {error}"] if error else texts:
             found.setdefault(text, []).append(node)
     return [f"on {', '.join(dict.fromkeys(nodes))}: {text}" for text, nodes in found.items()]
+
+
+def run_tests(node: str, tests: Sequence[str]) -> tuple[set[int], str]:
+    """Run shell commands on a node. Return the indexes of those that failed, and the error if they could not be run."""
+    # Run them in parallel, because some checks succeed only by timing out.
+    lines = (f"{{ {test}; }} </dev/null >/dev/null 2>&1 || echo {at} &" for at, test in enumerate(tests))
+    (ran,) = run_on([node], ["sh"], _ASK_S, "\n".join([f"PATH=$PATH:{SYSTEM_PATH}", *lines, "wait", ""]).encode())
+    return {int(word) for word in ran.out.split() if word.isdecimal()}, command_error_text(ran) if ran.code else ""
 
 
 def put_files(files: Sequence[NodeFile], all_nodes: Sequence[str]) -> None:

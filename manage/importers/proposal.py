@@ -74,6 +74,29 @@ class Requirement(Struct, frozen=True):
     """Whether a failure causes only a warning."""
 
 
+class ActivityTests(Struct, frozen=True):
+    """Read-only shell commands that show whether the previous cluster software has a service on a node."""
+
+    is_active: str
+    was_active: str
+    """Succeeds if the last state in the node's log is the active one."""
+    has_log: str
+    """Succeeds if the node's log has any state of the service."""
+
+
+class MigratedService(Struct, frozen=True):
+    """An imported group that should start on the node where it was active."""
+
+    group: str
+    place: Place
+    tests: dict[str, ActivityTests]
+    """The tests for each node that can run the group."""
+    is_sticky: bool
+    """Whether the active node depends on earlier failovers, so that the configuration does not determine it."""
+    files: tuple[NodeFile, ...] = ()
+    """The files to write only on the node where the group starts."""
+
+
 class Proposal(Struct, frozen=True):
     """The result of an importer. Each item of `lines` is one object in crm syntax."""
 
@@ -81,6 +104,7 @@ class Proposal(Struct, frozen=True):
     remarks: tuple[PreviewNote, ...] = ()
     files: tuple[NodeFile, ...] = ()
     requirements: tuple[Requirement, ...] = ()
+    services: tuple[MigratedService, ...] = ()
 
 
 class NotImported(Failure):

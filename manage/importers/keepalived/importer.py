@@ -5,19 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from cib.configuration import cluster_options, resources
 from manage.common.text_files import is_xml
 from manage.configuration.virtual_ip_check import virtual_ips
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.keepalived import notify_scripts
 from manage.importers.keepalived.files_per_node import settings_by_node
-from manage.importers.keepalived.placement import Placement
+from manage.importers.keepalived.master_detection import activity_tests
+from manage.importers.keepalived.placement import Placement, is_sticky
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed
 from manage.importers.keepalived.resources import members
 from manage.importers.keepalived.unsupported_keywords import NO_VRRP
 from manage.importers.keepalived.virtual_servers import VirtualServers
 from manage.importers.keepalived.vrrp_groups import Service, services
-from manage.importers.proposal import NotImported, Place, PreviewNote, Proposal, Source, Verdict
+from manage.importers.proposal import MigratedService, NotImported, Place, PreviewNote, Proposal, Source, Verdict
 
 _TYPICAL = re.compile(
     rb"\b(vrrp_(instance|script|sync_group)|virtual_server|global_defs)\b|(?m:^[ \t]*include[rmwba]?[ \t])"
@@ -57,7 +60,14 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
             node, "! systemctl --quiet is-enabled keepalived || ! test -s /etc/keepalived/keepalived.conf", text
         )
     _handle_fencing_and_quorum(copy, objects)
-    return objects.proposal()
+    return replace(objects.proposal(), services=tuple(map(_migrated, found)))
+
+
+def _migrated(service: Service) -> MigratedService:
+    router = max(service.routers, key=lambda router: any(each.addresses for each in router.values()))
+    tests = {node: activity_tests(instance) for node, instance in router.items()}
+    files = (notify_scripts.starting_state(service),) if service.notify_program else ()
+    return MigratedService(service.group_id, service.first.place, tests, is_sticky(service), files)
 
 
 def _add(service: Service, placement: Placement, servers: VirtualServers, objects: ResourceBuilder) -> None:

@@ -16,7 +16,7 @@ from manage.importers.keepalived.resource_builder import ResourceBuilder, operat
 from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, Command, require_script
 from manage.importers.keepalived.settings import Instance
 from manage.importers.keepalived.vrrp_groups import Service
-from manage.importers.proposal import Verdict
+from manage.importers.proposal import NodeFile, Verdict
 
 _STATES = ("MASTER", "BACKUP", "FAULT", "STOP")
 _USER = "hacluster"
@@ -51,6 +51,7 @@ last=$(cat {memory}) new=BACKUP
 {needs}[ -e {marker} ] && new=MASTER
 case ${{last:-STOP}}:$new in
 "$new:$new") exit 0 ;;
+STARTING:BACKUP | STARTING:STOP) [ -n "$(find {memory} -mmin -3)" ] && exit 0 ;;
 STOP:MASTER | FAULT:MASTER | MASTER:STOP) enter BACKUP ;;
 esac
 enter $new
@@ -89,7 +90,7 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
         events=events,
         path=path,
         wait_s=_WAIT_S,
-        memory=f"/run/notify-{group}.state",
+        memory=_memory(group),
         marker=_marker(group),
         needs=_by_node(needs | dict.fromkeys(others, "exit 0\n")),
         calls=_by_node({node: _calls(service, node, placement) for node in service.nodes}),
@@ -108,6 +109,18 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
         "down reports BACKUP before STOP. Even a node with priority 255 reports BACKUP before MASTER"
     )
     objects.note(Verdict.DIFFERS, None, text)
+
+
+def starting_state(service: Service) -> NodeFile:
+    """Return the file that keeps the previous MASTER from being demoted just before the import starts it again.
+
+    The file loses its effect after three minutes, in case the service does not start on that node.
+    """
+    return NodeFile(_memory(service.group_id), "STARTING\n", 0o640)
+
+
+def _memory(group: str) -> str:
+    return f"/run/notify-{group}.state"
 
 
 def _marker(group: str) -> str:

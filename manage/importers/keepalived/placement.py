@@ -40,7 +40,8 @@ class Placement:
     def __init__(self, services: Sequence[Service], objects: ResourceBuilder) -> None:
         self._objects = objects
         self._scale = SCALE if all(len(each.addresses) < SCALE // 2 for each in services) else SCALE * 10
-        self._shares_ties = sum(any(_ranks(each).values()) for each in services) > 1
+        tied = [each for each in services if any(_ranks(each).values())]
+        self._breaks_ties = len(tied) > 1 or any(one.is_master for each in tied for one in each.routers[0].values())
         """Whether to add tie-breakers.
 
         VRRP elects one node for all services, as routers need; the scheduler would not.
@@ -159,7 +160,7 @@ class Placement:
 
     def stickiness(self, service: Service, members: int) -> int:
         """Return the stickiness for each member of a service's group. Raises NotImported if the group is too large."""
-        rank = max(_ranks(service).values()) if self._shares_ties else 0
+        rank = max(_ranks(service).values()) if self._breaks_ties else 0
         if members > (most := min(self._scale - 1 - 2 * rank, _MEMBERS_MAX)):
             raise NotImported(
                 (service.first.place, f"{service.name} needs {members} resources, but at most {most} are supported")
@@ -252,7 +253,7 @@ class Placement:
                 where = f"{priority * self._scale}: {quote(node)}"
             objects.lines.append(f"location {name} {group} {where}")
         for node, rank in _ranks(service).items():
-            if rank and self._shares_ties:
+            if rank and self._breaks_ties:
                 objects.lines.append(f"location {objects.new_id(f'{group}-tie-{node}')} {group} {rank}: {quote(node)}")
         _note_priorities(service, priorities, objects)
         return least * self._scale if len(set(priorities.values())) > 1 else 0
@@ -304,12 +305,13 @@ def _effective(service: Service, node: str) -> int:
 
 
 def _ranks(service: Service) -> dict[str, int]:
-    """Return a rank for each node that breaks ties in VRRP priority in favour of the node listed first.
+    """Return a rank for each node that breaks ties in VRRP priority, by `state MASTER` and then by node order.
 
     The rank is the number of later nodes with the same priority.
     """
-    priorities = [_effective(service, node) for node in service.nodes]
-    return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(service.nodes)}
+    nodes = sorted(service.nodes, key=lambda node: not service.instances_on(node)[0].is_master)
+    priorities = [_effective(service, node) for node in nodes]
+    return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(nodes)}
 
 
 def _is_owner(service: Service, node: str) -> bool:
@@ -343,6 +345,11 @@ def _stays(service: Service) -> bool:
     return not _preempts(service, _best(service))
 
 
+def is_sticky(service: Service) -> bool:
+    """Return whether a service can remain on more than one node while all nodes are healthy."""
+    return any(_ranks(service).values()) or not all(_preempts(service, node) for node in service.nodes)
+
+
 def _delay_s(service: Service) -> int:
     if _stays(service) or len({service.instances_on(node)[0].priority for node in service.nodes}) == 1:
         return 0
@@ -367,8 +374,8 @@ def _note_priorities(service: Service, priorities: dict[str, int], objects: Reso
         objects.note(Verdict.SAME, best.places.get("priority", best.place), text)
     elif len(priorities) > 1:
         text = (
-            f"{service.name} has the same priority on {listed(order)}: the scheduler chooses the node, "
-            "whereas VRRP chose the highest IP address"
+            f"{service.name} has the same priority on {listed(order)}: a node with state MASTER is preferred "
+            "at a cold start, and otherwise the scheduler chooses, whereas VRRP chose the highest IP address"
         )
         objects.note(Verdict.DIFFERS, best.places.get("priority", best.place), text)
     if len({_preempts(service, node) for node in service.nodes}) > 1:

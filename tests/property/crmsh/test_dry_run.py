@@ -93,6 +93,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     editor = "sed -i s/20s/25s/"
     for name, value in {**environment, "CIB_shadow_dir": str(tmp_path), "EDITOR": editor, "VISUAL": editor}.items():
         monkeypatch.setenv(name, value)
+    monkeypatch.setattr("manage.importers.active_nodes.collect_evidence", lambda _: {})
     monkeypatch.setattr("crmsh.levels.configure_import.unmet_requirements", lambda _: ["on n1: there is no eth0"])
     Path("keepalived.conf").write_text(KEEPALIVED)
 

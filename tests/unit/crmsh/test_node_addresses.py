@@ -40,6 +40,7 @@ def session(tmp_path, monkeypatch):
     monkeypatch.setattr(node_addresses, "through_cluster", run_on_member)
     monkeypatch.setattr(node_addresses, "permanent_addresses", lambda: {"192.0.2.1": "static"})
     monkeypatch.setattr(node_addresses, "link_addresses", lambda: {"192.0.2.4"})
+    monkeypatch.setattr("manage.importers.active_nodes.collect_evidence", lambda _: {})
     monkeypatch.setattr("crmsh.levels.configure_import.unmet_requirements", lambda _: [])
     (tmp_path / "cib.xml").write_text(CIB)
     backend = MockCluster(str(tmp_path / "cib.xml"))

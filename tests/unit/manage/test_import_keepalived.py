@@ -10,9 +10,10 @@ import pytest
 
 from cib.configuration import resources
 from cib.document import Document
+from manage.cib_backend import FileBackend
 from manage.configuration.predicted_actions import destinations_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.importers import apply
+from manage.importers import active_nodes, apply
 from manage.importers.format_detection import propose
 from manage.importers.keepalived.preprocessor import Reader
 from manage.importers.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
@@ -825,3 +826,56 @@ def test_preview_shows_sudo_rules_and_masks_passwords() -> None:
     preview = format_preview_notes(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
     assert 'hacluster ALL = (root) NOPASSWD: /etc/keepalived/notify-web ""' in preview
     assert "hidden" not in preview
+
+
+# -- the node on which a service starts
+
+
+@pytest.mark.parametrize(
+    ("active", "logged", "has_log", "requested", "node", "message", "is_rejected"),
+    [
+        ("", "n2", "n1 n2", "", "n2", "starts on n2, which is its MASTER", False),
+        ("n2", "n1", "n1", "", "n2", "add '--start-on web=n2'", False),
+        ("", "n1 n2", "n1 n2", "", "", "was MASTER on n1 and n2", True),
+        ("", "n1 n2", "n1 n2", "n2", "n2", "starts on n2 as requested", False),
+        ("", "", "n1", "", "", "has no known MASTER", True),
+        ("", "", "", "", "", "has no known MASTER", False),
+    ],
+)
+def test_service_starts_on_its_last_master(active, logged, has_log, requested, node, message, is_rejected):
+    proposal, copy = imported(instance("nopreempt", "@n1 priority 150"))
+    evidence = {"web": active_nodes.Evidence(active.split(), logged.split(), has_log.split())}
+    wanted = active_nodes.requested_nodes(proposal.services, requested.split())
+    plan = active_nodes.plan_start(proposal.services, wanted, evidence)
+    active_nodes.ban_other_nodes(copy, proposal.services, plan)
+    assert (message in plan.notes[0].text, bool(plan.problems)) == (True, is_rejected)
+    assert where(copy, {"n1": {}, "n2": {}}) == (node or "n1")
+    assert where(copy, {"n1": {}, "n2": {"link-eth0": None}}) == ("" if node else "n1")
+
+
+def test_state_master_breaks_a_tie_without_causing_failback():
+    _, copy = imported(instance("priority 100", "@n2 state MASTER"))
+    assert [where(copy, {"n1": {}, "n2": {}}, now) for now in ("", "n1")] == ["n2", "n1"]
+
+
+@pytest.mark.parametrize(("value", "message"), [("n3", "a node of web (n1, n2)"), ("db=n1", "from keepalived (web)")])
+def test_invalid_start_node_is_rejected(files, value, message):
+    ran = run(files[0], f"{files[1]} --start-on {value}")
+    assert (ran.failed, message in ran.err, ran.cib) == (True, True, cib())
+
+
+def test_ban_remains_until_the_service_has_started(files, monkeypatch):
+    path, command = files
+    assert "until you run 'crm resource clear web'" in run(path, f"{command} --start-on web=n1").err
+    monkeypatch.setattr(active_nodes, "START_LIMIT_S", 0)
+    assert active_nodes.lift_bans_after_start(FileBackend(str(path)), {"web": ["cli-ban-web-on-n2"]}) == ["web"]
+    assert "cli-ban-web-on-n2" in path.read_text()
+    assert "cli-ban" not in run(path, "resource clear web").cib
+
+
+def test_previous_master_is_demoted_only_if_the_service_does_not_start_there(tmp_path):
+    proposal, _ = imported(instance(notify_line(tmp_path)))
+    (state := tmp_path / "n1-notify-web.state").write_text(proposal.services[0].files[0].text)
+    assert notified(proposal.files[0].text, tmp_path, {"link-eth0": "1"}) == []
+    os.utime(state, (0, 0))
+    assert notified(proposal.files[0].text, tmp_path, {}) == ["INSTANCE web BACKUP 100"]

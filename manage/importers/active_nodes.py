@@ -1,0 +1,138 @@
+"""Start each imported service on the node where the previous cluster software ran it.
+
+The import bans the service from all other nodes until it has started. A preference would not be enough, because another
+node's health checks may pass first.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from msgspec import Struct, field
+
+from manage.actions.edit_configuration import edit
+from manage.actions.move_constraints import ban, lift_ban
+from manage.cib_backend import Backend
+from manage.common.option_parser import UsageError
+from manage.configuration.working_copy import WorkingCopy
+from manage.importers.apply import run_tests
+from manage.importers.proposal import MigratedService, PreviewNote, Verdict
+from manage.status.service_status import read_status_with_services
+
+START_LIMIT_S = 120
+_POLL_S = 1
+
+
+class Evidence(Struct):
+    """The nodes that pass each of a service's `ActivityTests`."""
+
+    is_active: list[str] = field(default_factory=list)
+    was_active: list[str] = field(default_factory=list)
+    has_log: list[str] = field(default_factory=list)
+
+
+class StartPlan(Struct):
+    """The node on which each group starts, and the messages about that choice."""
+
+    nodes: dict[str, str] = field(default_factory=dict)
+    notes: list[PreviewNote] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
+    """The reasons to reject the import."""
+
+
+def requested_nodes(services: Sequence[MigratedService], values: Sequence[str]) -> dict[str, str]:
+    """Parse the `[GROUP=]NODE` values of --start-on, and return the node for each group. Raises UsageError."""
+    found = {}
+    for value in sorted(values, key=lambda value: "=" in value):
+        group, _, node = value.rpartition("=")
+        selected = [each for each in services if group in ("", each.group)]
+        if not selected:
+            groups = ", ".join(each.group for each in services) or "there are none"
+            raise UsageError(f"--start-on {value}: expected a group that is imported from keepalived ({groups})")
+        for each in selected:
+            if not node or node not in each.tests:
+                raise UsageError(f"--start-on {value}: expected a node of {each.group} ({', '.join(each.tests)})")
+            found[each.group] = node
+    return found
+
+
+def collect_evidence(services: Sequence[MigratedService]) -> dict[str, Evidence]:
+    """Query the nodes, and return the results by group. Unreachable nodes are left to the preflight checks."""
+    found = {each.group: Evidence() for each in services}
+    for node in dict.fromkeys(node for each in services for node in each.tests if node):
+        tests: list[tuple[str, list[str]]] = []
+        for service in (each for each in services if node in each.tests):
+            own, seen = service.tests[node], found[service.group]
+            tests += [(own.is_active, seen.is_active), (own.was_active, seen.was_active), (own.has_log, seen.has_log)]
+        failed, error = run_tests(node, [test for test, _ in tests])
+        for at, (_, nodes) in enumerate(tests):
+            if not error and at not in failed:
+                nodes.append(node)
+    return found
+
+
+def plan_start(
+    services: Sequence[MigratedService], requested: Mapping[str, str], evidence: Mapping[str, Evidence]
+) -> StartPlan:
+    """Choose each service's node from the user's request, the current state or the logs, in that order."""
+    plan = StartPlan()
+    for service in (each for each in services if len(each.tests) > 1):
+        group, seen = service.group, evidence.get(service.group, Evidence())
+        active = seen.is_active or seen.was_active
+        advice = f"add '--start-on {group}=NODE' to the import"
+        if node := requested.get(group) or (active[0] if len(active) == 1 else ""):
+            plan.nodes[group] = node
+            if active == [node]:
+                verdict, text = Verdict.SAME, f"{group} starts on {node}, which is its MASTER under keepalived"
+            else:
+                before = f", although it was MASTER on {' and '.join(active)}" if active else ""
+                verdict, text = Verdict.DIFFERS, f"{group} starts on {node} as requested{before}"
+            if group not in requested and seen.was_active != [node]:
+                verdict = Verdict.TO_DO
+                text += f". The journal does not record this, so add '--start-on {group}={node}' to the import"
+            plan.notes.append(PreviewNote(verdict, service.place, text))
+        elif service.is_sticky:
+            cause = f"was MASTER on {' and '.join(active)}" if active else "has no known MASTER"
+            text = f"{group} {cause}, so it may start on a standby node with outdated data: {advice}"
+            plan.notes.append(PreviewNote(Verdict.TO_DO, service.place, text))
+            plan.problems += [text] if active or seen.has_log else []
+    if len({node for each in evidence.values() for node in each.is_active}) > 1:
+        text = (
+            "several nodes are MASTER: stop keepalived on all nodes at the same time, or the last node takes over "
+            "all instances"
+        )
+        plan.notes.append(PreviewNote(Verdict.TO_DO, None, text))
+    return plan
+
+
+def ban_other_nodes(copy: WorkingCopy, services: Sequence[MigratedService], plan: StartPlan) -> dict[str, list[str]]:
+    """Ban each group from all nodes except its planned one, and return the constraint IDs by group."""
+    return {
+        each.group: [ban(copy, each.group, node) for node in each.tests if node != plan.nodes[each.group]]
+        for each in services
+        if each.group in plan.nodes
+    }
+
+
+def lift_bans_after_start(backend: Backend, bans: Mapping[str, Sequence[str]]) -> list[str]:
+    """Remove each group's bans as soon as it runs. Return the groups that did not start in time, which stay banned."""
+    waiting, deadline = dict(bans), time.monotonic() + START_LIMIT_S
+    while True:
+        lifted = [
+            identifier
+            for top in read_status_with_services(backend.parsed()).resources
+            if all(each.nodes and not each.failed and not each.pending for each in top.primitives())
+            for identifier in waiting.pop(top.id, ())
+        ]
+        if lifted:
+            edit(backend, partial(_lift, lifted))
+        if not waiting or time.monotonic() >= deadline:
+            return list(waiting)
+        time.sleep(_POLL_S)
+
+
+def _lift(identifiers: Sequence[str], copy: WorkingCopy) -> None:
+    for identifier in identifiers:
+        lift_ban(copy, identifier)
