@@ -117,9 +117,10 @@ def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None
 
 def _handle_fencing_and_quorum(copy: WorkingCopy, objects: ResourceBuilder) -> None:
     options, there = cluster_options(copy.document), resources(copy.document)
+    unfenced = Verdict.DIFFERS if len(copy.member_names()) > 2 else Verdict.SAME
     if not options.stonith_enabled:
         text = "fencing is disabled, so a virtual IP can be active on both sides of a network partition (split brain)"
-        objects.note(Verdict.SAME, None, text)
+        objects.note(unfenced, None, text)
     elif options.watchdog_timeout_ms or any(each.standard == "stonith" for each in there):
         objects.note(
             Verdict.DIFFERS,
@@ -137,7 +138,7 @@ def _handle_fencing_and_quorum(copy: WorkingCopy, objects: ResourceBuilder) -> N
             "therefore be active on both sides of a network partition (split brain). Before you add "
             "shared disks or databases, run 'crm cluster fence-setup'"
         )
-        objects.note(Verdict.SAME, None, text)
+        objects.note(unfenced, None, text)
     if len(copy.member_names()) > 2:
         text = (
             "services run only while a majority of the nodes is up. To let a single node continue, at the "

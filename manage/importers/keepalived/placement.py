@@ -273,7 +273,10 @@ class Placement:
                 )
             else:
                 text = f"{what} adjusts the priority of {service.name} with weight {each.weight}"
-            self._objects.note(Verdict.SAME, each.place, text)
+            if check.kind == "process":
+                self._objects.note(Verdict.DIFFERS, each.place, f"{text}. The process is found by polling")
+            else:
+                self._objects.note(Verdict.SAME, each.place, text)
             if each.weight and not 1 <= service.instances_on(node)[0].priority + each.weight < OWNER:
                 self._objects.note(
                     Verdict.DIFFERS,
@@ -371,7 +374,8 @@ def _note_priorities(service: Service, priorities: dict[str, int], objects: Reso
             else "fails back when a preferred node returns"
         )
         text = f"{service.name} prefers {', then '.join(f'{node} ({priorities[node]})' for node in order)}, and {back}"
-        objects.note(Verdict.SAME, best.places.get("priority", best.place), text)
+        is_exact = len({_preempts(service, node) for node in service.nodes}) == 1 and not _delay_s(service)
+        objects.note(Verdict.SAME if is_exact else Verdict.DIFFERS, best.places.get("priority", best.place), text)
     elif len(priorities) > 1:
         text = (
             f"{service.name} has the same priority on {listed(order)}: a node with state MASTER is preferred "

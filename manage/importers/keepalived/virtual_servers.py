@@ -61,7 +61,7 @@ class VirtualServers:
         servers = self._servers.get(id(service))
         if servers is None:
             return []
-        text = f"virtual servers are unchanged; keepalived runs them without VRRP on the node where {group} is active"
+        text = f"keepalived still runs the virtual servers, but only on the node where {group} is active"
         other = "only the active node checks the real servers. After a failover, a failed real server "
         self._objects.note(
             Verdict.DIFFERS, None, f"{other}receives traffic until its first check, unless 'alpha' is set"
@@ -91,7 +91,7 @@ class VirtualServers:
         for node, own in by_node.items():
             objects.require(node, "command -v keepalived", "virtual servers need keepalived, which is not installed")
             for server in own:
-                objects.note(Verdict.SAME, server.place, text)
+                objects.note(Verdict.DIFFERS, server.place, text)
         objects.lines.append(f"primitive {name} ocf:pacekeeper:ipvs params config={path} {operations(5, 30)}")
         return name
 
