@@ -68,8 +68,8 @@ def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Previ
     left = [each for each in sources if not each.node]
     for names_of in (_names_in_path, _router_id):
         named = [
-            [node for node in nodes if node not in owners and short_name(node).lower() in names_of(each)]
-            for each in left
+            [node for node in nodes if node not in owners and short_name(node).lower() in names]
+            for names in map(names_of, left)
         ]
         found = {own[0]: each for own, each in zip(named, left, strict=True) if len(own) == 1 and named.count(own) == 1}
         owners |= found
@@ -93,7 +93,9 @@ def _names_in_path(source: Source) -> set[str]:
 
 
 def _router_id(source: Source) -> set[str]:
-    return {short_name(_read(source, "", []).router_id).lower()} - {""} if not _named_ids(source) else set()
+    reader = Reader(source, "", [])
+    lines = reader.lines()
+    return set() if reader.ids else {short_name(Settings(parse(lines), []).router_id).lower()} - {""}
 
 
 def _named_ids(source: Source) -> list[str]:

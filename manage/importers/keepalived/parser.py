@@ -101,7 +101,10 @@ def parse(lines: Sequence[Line]) -> list[Statement]:
             if word == '"':
                 raise NotImported((line.place, 'a closing " is missing in this line'))
             if word == "{":
-                if not here or here[-1].block is not None or len(opened) >= _DEPTH_MAX:
+                if len(opened) >= _DEPTH_MAX:
+                    text = f"blocks are nested more than {_DEPTH_MAX} levels deep: check for a missing }} above"
+                    raise NotImported((line.place, text))
+                if not here or here[-1].block is not None:
                     raise NotImported((line.place, "unexpected {: expected a keyword before it"))
                 here[-1].block, current = [], None
                 opened.append(here[-1])

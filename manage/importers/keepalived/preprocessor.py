@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from ipc.size_limits import IMPORT_BYTES_MAX
 from manage.common.compression import read_file
 from manage.common.tool_error import Failure
 from manage.importers.proposal import NotImported, Place, PreviewNote, Source, Verdict
@@ -177,7 +178,7 @@ class Reader:
             self._remarks.append(PreviewNote(Verdict.TO_DO, place, text))
         for name in names:
             try:
-                data = read_file(name)
+                data = read_file(name, IMPORT_BYTES_MAX)
             except Failure as error:
                 raise NotImported((place, f"include {pattern}: {error.text}")) from None
             yield from self._file(name, data, depth)

@@ -47,6 +47,8 @@ _FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
 """Keywords for which keepalived uses the first occurrence in a block. For all others it uses the last."""
 _FIRST_PREFERENCE = 16384
 """The preference that keepalived assigns to the first unnumbered rule of an address family. It then counts down."""
+_HINTS_MAX = 500
+"""The number of notes after which unknown keywords get no spelling suggestion, which is slow to find."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
 _BASH = re.compile(r"/dev/(tcp|udp)/|&>|>&\s*[^\s\d-]|\|&|\[\[\s|<<<|[<>]\(|\s==\s|(?<!\$)\(\(|\$'|\bsource\s")
 """Bash syntax that Red Hat's sh accepts. In Debian's sh it fails or, with &>, makes every check succeed."""
@@ -191,7 +193,7 @@ class Settings:
             if not is_top and (second := next((word for word in each.written[2:] if word in known), "")):
                 raise each.error(f"'{second}' on a separate line")
             if each.keyword not in known:
-                self.remarks += unsupported_keywords.notes_for(each, known)
+                self.remarks += unsupported_keywords.notes_for(each, known if len(self.remarks) < _HINTS_MAX else ())
             elif (before := found.get(each.keyword)) and (
                 each.keyword in (*_FIRST_COUNTS, *once) or before.words == ["state", "MASTER"]
             ):

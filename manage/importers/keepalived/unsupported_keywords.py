@@ -97,5 +97,5 @@ def notes_for(statement: Statement, known: tuple[str, ...]) -> list[PreviewNote]
             return [PreviewNote(verdict, statement.place, text.format(word=word))]
     if _IGNORED.fullmatch(word):
         return []
-    text = f"keepalived 2.2 does not recognise '{word}' here{did_you_mean(word, known)}"
+    text = f"keepalived 2.2 does not recognise '{word}' here{did_you_mean(word, known) if known else ''}"
     return [PreviewNote(Verdict.NO_COUNTERPART, statement.place, text)]

@@ -694,6 +694,7 @@ def test_alternative_file_encodings_give_the_same_result(data):
         ([instance(address="192.0.2.1 192.0.2.2")], "n1.conf:5: .* one address per line"),
         ([instance("virtual_routes { via 10.0.0.1 }")], "n1.conf:4: .* expected a route"),
         ([instance()[:-2]], "n1.conf:1: the block of 'vrrp_instance web' is not closed"),
+        ([instance("a { " * 10)], "n1.conf:4: blocks are nested more than 10 levels deep"),
         ([instance() + "}"], "n1.conf:8: unmatched }"),
         ([instance()[:-2] + instance(name="b") + "}"], "n1.conf:7: vrrp_instance is inside another block"),
         ([instance() + instance(name="b", number=2)], "n1.conf:8: b and web .* both use 192.0.2.10"),
@@ -709,11 +710,26 @@ def test_alternative_file_encodings_give_the_same_result(data):
         ([instance("notify /bin/é").encode("latin-1")], "n1.conf:4: the line is not valid UTF-8"),
         (["primitive vip IPaddr2"], "n1.conf: expected a .*keepalived.conf"),
     ],
-    ids=range(21),
+    ids=range(22),
 )
 def test_unsupported_input_is_rejected_with_its_position(texts, cause):
     with pytest.raises(NotImported, match=cause):
         imported(*texts)
+
+
+def test_spelling_suggestions_are_limited_but_every_unknown_keyword_is_reported(monkeypatch):
+    monkeypatch.setattr("manage.importers.keepalived.settings._HINTS_MAX", 3)
+    notes = said(imported(instance(*["priorty 1"] * 9), nodes=("n1",))[0], Verdict.NO_COUNTERPART)
+    assert (notes.count("does not recognise"), notes.count("did you mean")) == (9, 3)
+
+
+@pytest.mark.parametrize("name", ["a", "included"])
+def test_oversized_file_is_rejected_with_the_limit(files, name):
+    path, command = files
+    (path.parent / "a").write_text(instance("include included"))
+    with (path.parent / name).open("wb") as file:
+        file.truncate(50 << 20)
+    assert "8 MiB" in run(path, command).err
 
 
 def test_a_sequence_without_end_is_refused(monkeypatch):
