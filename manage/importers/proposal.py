@@ -15,6 +15,7 @@ from manage.common.tool_error import Failure
 from manage.language.secret_values import masked_text
 
 _WIDTH = 118
+_QUOTED = re.compile(r"(?<!\w)'.*?(?<![\s=])'(?![\w'])")
 _PASSWORD = re.compile(r"(?m)^((?:@\S+)?[ \t]*password[ \t]+).*")
 
 
@@ -132,15 +133,21 @@ def format_preview_notes(proposal: Proposal) -> str:
         lines += ["", f"{verdict.value}:"] if places else []
         for text, where in places.items():
             sentence = f"{text} ({_places(where)})" if where else text
-            lines += textwrap.wrap(
-                sentence,
-                _WIDTH,
-                initial_indent="  - ",
-                subsequent_indent="    ",
-                break_long_words=False,
-                break_on_hyphens=False,
-            )
+            lines += _wrapped(sentence)
     return "".join(f"# {line}".rstrip() + "\n" for line in lines)
+
+
+def _wrapped(note: str) -> list[str]:
+    """Format a note as a list item. Quoted text stays on one line, so that commands can be pasted."""
+    lines = textwrap.wrap(
+        _QUOTED.sub(lambda found: found[0].replace(" ", "\0"), note),
+        _WIDTH,
+        initial_indent="  - ",
+        subsequent_indent="    ",
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    return [line.replace("\0", " ") for line in lines]
 
 
 def _masked(text: str) -> str:

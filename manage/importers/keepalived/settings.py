@@ -346,10 +346,9 @@ class Settings:
         wish = entries.get("smtp_alert") or self._global.get("smtp_alert_vrrp") or self._global.get("smtp_alert")
         if wish is not None and wish.flag():
             listed = self._global.get("notification_email")
-            to = " ".join(f"to {word}" for each in (listed.inner if listed else []) for word in each.words)
-            line = (
-                f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {to or 'to ADDRESS'}"
-            )
+            addresses = [word for each in (listed.inner if listed else []) for word in each.words] or ["ADDRESS"]
+            quoted = " ".join(f"to {shlex.quote(each)}" for each in addresses)
+            line = f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {quoted}"
             text = f"no email is sent until you configure an alert: run '{line}'"
             self._note(Verdict.TO_DO, wish.place, text)
         return {word: self._command(entries[word], entries[word].words[2:]) for word in _NOTIFY if word in entries}

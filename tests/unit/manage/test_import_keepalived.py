@@ -838,6 +838,11 @@ def test_pending_changes_are_neither_committed_nor_dropped(files):
     )
 
 
+def test_suggested_command_is_quoted_and_stays_on_one_line() -> None:
+    proposal, _ = imported("global_defs { notification_email { r&d@example.com } }\n" + instance("smtp_alert"))
+    assert re.search(r"crm configure alert .* to 'r&d@example.com'", format_preview_notes(proposal))
+
+
 def test_preview_shows_sudo_rules_and_masks_passwords() -> None:
     preview = format_preview_notes(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
     assert 'hacluster ALL = (root) NOPASSWD: /etc/keepalived/notify-web ""' in preview
