@@ -52,27 +52,31 @@ _CHECK = block("vrrp_script check", f"script {SERVE} ignored", "interval 1", "ti
 _EACH_STATE = [
     f"notify_{state} \"{TELL} 'a b' db {state.upper()} 0\" nobody" for state in ("master", "backup", "fault", "stop")
 ]
+_FILE = block("track_file maintenance", "file /run/load")
+_UPLINK = block("track_interface", "uplink weight -60")
 _AH = block("authentication", "auth_type AH", "auth_pass secret")
 
 SCENARIOS = {
     "network": Scenario(
         _CHECK
+        + _FILE
         + instance(1, "db", "nopreempt", tracks(), NOTIFY, *_EACH_STATE)
         + block("vrrp_sync_group gateway", block("group", "outer", "inner"), NOTIFY)
-        + instance(2, "outer", "use_vmac", tracks("weight -60"), block("track_interface", "uplink weight -5"), NOTIFY)
+        + instance(2, "outer", "use_vmac", tracks("weight -60"), _UPLINK, block("track_file", "maintenance"), NOTIFY)
         + instance(
             3,
             "inner",
+            _UPLINK,
             block("virtual_routes", "10.10.0.0/16 via 10.5.0.9 dev lan table 7"),
             block("virtual_rules", "from 10.5.0.103 table 7"),
         ),
-        ("check", "link", "tracked link", "address", "all addresses", *OUTAGES),
+        (*FAULTS, *OUTAGES),
     ),
     "elections": Scenario(
         _CHECK
+        + _FILE
         + block("vrrp_script check", "script /bin/false")
         + block("vrrp_script unused", "script /bin/false")
-        + block("track_file maintenance", "file /run/load")
         + instance(1, "db", "nopreempt", tracks(), NOTIFY, f'notify_master "{SERVE} notified"')
         + instance(2, "bonus", block("track_script", "check weight 60", "check weight 1"), NOTIFY, "notify /bin/true")
         + instance(3, "penalty", tracks("weight -60"), block("track_interface", "lan weight -90"), NOTIFY)

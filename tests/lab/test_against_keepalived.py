@@ -47,7 +47,7 @@ ip link add name uplink up type veth peer name cable; ip link set dev cable up
 echo 0 >/run/load; touch /run/checks /run/starts /var/log/told; chmod 666 /var/log/told
 ln -sf "$(command -v attrd_updater)" /usr/local/sbin"""
 NETWORK = """\
-ip -4 -oneline address | awk '$4 ~ /^10.5.0.1../ { print $2, $4; system("grep 00:5e /sys/class/net/" $2 "/address") }'
+ip -4 -oneline address | awk '$4 ~ /^10.5.0.1[0-9]/ { print $2, $4; system("grep 00:5e /sys/class/net/" $2 "/address") }'
 ip route show table 7 | cut -d' ' -f1-5; ip rule show table 7 | cut -d' ' -f1-4"""
 
 

@@ -275,6 +275,9 @@ class Placement:
                 text = f"{what} adjusts the priority of {service.name} with weight {each.weight}"
             if check.kind == "process":
                 self._objects.note(Verdict.DIFFERS, each.place, f"{text}. The process is found by polling")
+            elif each.weight and len(service.routers) > 1:
+                more = "The weight applies to the whole sync group, even if only one instance has it"
+                self._objects.note(Verdict.DIFFERS, each.place, f"{text}. {more}")
             else:
                 self._objects.note(Verdict.SAME, each.place, text)
             if each.weight and not 1 <= service.instances_on(node)[0].priority + each.weight < OWNER:

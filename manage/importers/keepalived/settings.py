@@ -327,9 +327,10 @@ class Settings:
         kept: list[Tracked] = []
         for each in instance.tracked:
             kind = each.check.kind
-            if each.weight == 0 or (kind == "process" and not is_owner):
+            # keepalived logs that it ignores the weight of an interface in a sync group, but still applies it.
+            if each.weight == 0 or (kind in ("process", "interface") and not is_owner):
                 kept.append(each)
-            elif each.weight is None or (kind == "interface" and not is_owner):
+            elif kind == "file" and each.weight in (None, 1):
                 self._note(
                     Verdict.SAME,
                     each.place,

@@ -160,6 +160,7 @@ def test_weights_that_keepalived_ignores_are_ignored_and_named():
         assert "check has no effect" in said(proposal, Verdict.SAME)
         assert copy.find("track-check") is None
     assert where(copy, {"n1": {"link-eth1": 0}, "n2": {"link-eth1": 1}}, "n1", "both") == "n2"
+    assert where(copy, {"n1": {"link-eth1": 0}, "n2": {"link-eth1": 0}}, "n1", "both") == "n1"
     assert [each.id for each in resources(copy.document) if each.container == "both"] == [
         "ip-192.0.2.10",
         "ip-10.0.0.1",
