@@ -48,7 +48,7 @@ def tracks(options: str = "") -> str:
 
 
 # The check also starts a daemon, as the checks that restart their service do.
-_CHECK = block("vrrp_script check", f"script {SERVE} ignored", "interval 1", "timeout 60")
+CHECK = block("vrrp_script check", f"script {SERVE} ignored", "interval 1", "timeout 60")
 _EACH_STATE = [
     f"notify_{state} \"{TELL} 'a b' db {state.upper()} 0\" nobody" for state in ("master", "backup", "fault", "stop")
 ]
@@ -58,7 +58,7 @@ _AH = block("authentication", "auth_type AH", "auth_pass secret")
 
 SCENARIOS = {
     "network": Scenario(
-        _CHECK
+        CHECK
         + _FILE
         + instance(1, "db", "nopreempt", tracks(), NOTIFY, *_EACH_STATE)
         + block("vrrp_sync_group gateway", block("group", "outer", "inner"), NOTIFY)
@@ -73,7 +73,7 @@ SCENARIOS = {
         (*FAULTS, *OUTAGES),
     ),
     "elections": Scenario(
-        _CHECK
+        CHECK
         + _FILE
         + block("vrrp_script check", "script /bin/false")
         + block("vrrp_script unused", "script /bin/false")

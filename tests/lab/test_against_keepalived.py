@@ -18,15 +18,25 @@ import pytest
 from lab.namespaces.diagnostics import collect_diagnostics
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.network import Bridge
-from lab.namespaces.node import Node
-from tests.lab.keepalived_scenarios import FAULTS, NODES, SCENARIOS, SERVE, TELL, Step, sequence
+from lab.namespaces.node import COMMANDS, Node
+from tests.lab import released
+from tests.lab.keepalived_scenarios import (
+    CHECK,
+    FAULTS,
+    NODES,
+    NOTIFY,
+    SCENARIOS,
+    SERVE,
+    TELL,
+    Step,
+    instance,
+    sequence,
+    tracks,
+)
 from tests.seeds import first_seed
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.timeout(3600),
-    pytest.mark.long(seconds=420, watches=("manage/importers/keepalived/", "ocf/track.py", "ocf/routing.py")),
-]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+WATCHES = ("manage/importers/keepalived/", "manage/importers/active_nodes.py", "ocf/track.py", "ocf/routing.py")
 HA_CF = "logfile /var/log/ha-log\nkeepalive 1\nwarntime 6\ndeadtime 12\ninitdead 60\nbcast eth0\nnode n1 n2\ncrm yes\n"
 KEYS = f"auth 1\n1 aes256-gcm {os.urandom(32).hex()}\n"
 CONF = "/etc/keepalived/keepalived.conf"
@@ -224,6 +234,7 @@ def compare(original: Pair, imported: Pair, step: Step) -> None:
     assert found == expected, f"{step}\n{collect_diagnostics(imported.lab.nodes.values(), imported.lab.journal)}"
 
 
+@pytest.mark.long(seconds=480, watches=WATCHES)
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_imported_cluster_behaves_like_keepalived(name: str) -> None:
     seed = int(os.environ.get("PACEKEEPER_KEEPALIVED_SEED") or first_seed("the faults"))
@@ -246,3 +257,45 @@ def test_imported_cluster_behaves_like_keepalived(name: str) -> None:
             for node in imported.running:
                 starts = imported.shell(node, "cat /run/starts").split()
                 assert len(starts) == len(set(starts)) > 0, "a daemon that a script started has died"
+
+
+@pytest.mark.long(seconds=60, watches=WATCHES)
+def test_cluster_imported_by_a_release_fails_over_during_and_after_an_upgrade(tmp_path: Path) -> None:
+    try:
+        commands = released.make(tmp_path, released.RELEASES[-1])
+    except released.NotInHistory as error:
+        pytest.skip(f"the released version is not in this checkout's history: {error}")
+    route = "virtual_routes {\n10.10.0.0/16 via 10.5.0.9 dev lan table 7\n}"
+    with keepalived_pair(CHECK + instance(1, "db", tracks(), route, NOTIFY)) as pair:
+
+        def wait_for(master: str, state_of_other: str) -> None:
+            def is_reached() -> bool:
+                seen = pair.observe()
+                return all(
+                    (len(seen.network[node]), seen.calls.get(f"{node} root INSTANCE db", ["-"])[-1].split()[0])
+                    == ((2, "MASTER") if node == master else (0, state_of_other))
+                    for node in NODES
+                )
+
+            pair.lab.wait_for(f"{master} is MASTER and its peer is {state_of_other}", is_reached)
+
+        wait_for("n1", "BACKUP")
+        for node in reversed(NODES):
+            pair.stop(node)
+            pair.lab[node].commands = commands
+        pair.is_migrated = True
+        for node in NODES:
+            pair.start(node)
+        pair.lab.wait_for("both are online", pair.has_expected_members)
+        pair.shell("n1", f"crm configure import n1={CONF} n2={CONF} -y")
+        wait_for("n1", "BACKUP")
+        for node in reversed(NODES):
+            pair.stop(node)
+            pair.lab[node].commands = COMMANDS
+            pair.start(node)
+            pair.lab.wait_for("both are online", pair.has_expected_members)
+            wait_for("n1", "BACKUP")
+            pair.perform(Step("n1", "check", True))
+            wait_for("n2", "FAULT")
+            pair.perform(Step("n1", "check", False))
+            wait_for("n1", "BACKUP")
