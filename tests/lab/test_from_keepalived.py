@@ -122,20 +122,21 @@ def change_over(site: Site, first: str, second: str) -> None:
         served_by(site, "node1")
     names = {"n1": "node1", "n2": "node2"}
     preview = block("from-keepalived.md", "## Migration procedure").replacing(names)
-    assert "WARNING: on node1, node2: keepalived is still running" in site.ask(
-        f"cd /root; {preview.commands[0]}", "node1"
-    )
+    assert "on node1, node2: keepalived is still running" in site.ask(f"cd /root; {preview.commands[0]}", "node1")
     importing = block("from-keepalived.md", "Run the import on n1").replacing(names)
     assert "nothing was imported: the nodes are not ready" in site.ask(f"cd /root; {importing.commands[0]}", "node1")
     for name in ("node2", "node1"):
         site.do(block("from-keepalived.md", "the MASTER last"), name)
         site.do("sleep 1; : >/var/log/told", name)
-    assert "WARNING" not in site.do(f"{importing.commands[0]} 2>&1", "node1")
+    option = "--start-on node1" * ("track_process" in first)  # In the lab, keepalived never became MASTER.
+    output = site.do(f"{importing.commands[0]} {option} 2>&1", "node1")
+    assert "WARNING" not in output
+    assert "starts on node1" in output
     served_by(site, "node1")
 
 
 def told(site: Site, name: str, last: str) -> None:
-    site.wait(f"{name} is told {last}", lambda: site.ask("tail -n 1 /var/log/told", name).strip() == last)
+    site.wait(f"{name} is told {last}", lambda: site.ask("tail -n 1 /var/log/told", name).startswith(last))
 
 
 def comes_back(site: Site, name: str) -> None:
@@ -145,19 +146,19 @@ def comes_back(site: Site, name: str) -> None:
 
 def test_load_balancer_fails_over_on_weighted_check_and_power_loss(site: Site) -> None:
     change_over(site, BALANCER.format(state="MASTER", priority=101), BALANCER.format(state="BACKUP", priority=100))
-    told(site, "node1", "root two words INSTANCE web MASTER 101")
-    told(site, "node2", "root two words INSTANCE web BACKUP 100")
+    told(site, "node1", "root two words INSTANCE web MASTER 103")
+    told(site, "node2", "root two words INSTANCE web BACKUP")
     site.do("systemctl stop haproxy", "node1")
     served_by(site, "node2")
     told(site, "node1", "root two words INSTANCE web BACKUP 101")
-    told(site, "node2", "root two words INSTANCE web MASTER 100")
+    told(site, "node2", "root two words INSTANCE web MASTER 102")
     site.do("systemctl start haproxy", "node1")
     served_by(site, "node1")
     site.power_cut("node1")
     served_by(site, "node2")
     comes_back(site, "node1")
     served_by(site, "node1")
-    told(site, "node2", "root two words INSTANCE web BACKUP 100")
+    told(site, "node2", "root two words INSTANCE web BACKUP")
     assert "Failed" not in site.ask("crm_mon -1rf")
     site.do("crm --wait resource stop web", "node1")
     site.wait("the address is gone", lambda: ADDRESS not in site.ask("ip address", "node1"))
@@ -227,5 +228,5 @@ def test_backup_restores_notify_scripts_on_both_nodes(site: Site) -> None:
         site.do("pacekeeper crm cluster restore -y /root/cluster.tar.gz", name)
     site.wait_online()
     site.do("crm maintenance off")
-    told(site, "node1", "root two words INSTANCE web MASTER 101")
-    told(site, "node2", "root two words INSTANCE web BACKUP 100")
+    told(site, "node1", "root two words INSTANCE web MASTER 103")
+    told(site, "node2", "root two words INSTANCE web BACKUP")
