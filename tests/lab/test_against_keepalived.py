@@ -47,7 +47,7 @@ ROUNDS = 8
 PROGRAMS = {
     TELL: 'echo "$(id -un) $1 $2:$3 $4" >>/var/log/told',
     SERVE: """\
-flock -n /run/daemon$1 sh -c "echo daemon$1 >>/run/starts; while sleep 1 && [ -e /run/starts ]; do echo alive; done" &
+flock -n /run/daemon$1 sh -c "echo daemon$1 >>/run/starts; while sleep 1 && [ -e /run/starts ]; do echo; done" &
 [ -n "$1" ] || printf . >>/run/checks
 test ! -e /run/broken""",
     "/usr/local/sbin/journalctl": "cat /var/log/keepalived",
@@ -57,7 +57,8 @@ ip link add name uplink up type veth peer name cable; ip link set dev cable up
 echo 0 >/run/load; touch /run/checks /run/starts /var/log/told; chmod 666 /var/log/told
 ln -sf "$(command -v attrd_updater)" /usr/local/sbin"""
 NETWORK = """\
-ip -4 -oneline address | awk '$4 ~ /^10.5.0.1[0-9]/ { print $2, $4; system("grep 00:5e /sys/class/net/" $2 "/address") }'
+ip -4 -oneline address |
+awk '$4 ~ /^10.5.0.1[0-9]/ { print $2, $4; system("grep 00:5e /sys/class/net/" $2 "/address") }'
 ip route show table 7 | cut -d' ' -f1-5; ip rule show table 7 | cut -d' ' -f1-4"""
 
 

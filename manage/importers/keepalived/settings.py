@@ -47,6 +47,8 @@ _FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
 """Keywords for which keepalived uses the first occurrence in a block. For all others it uses the last."""
 _FIRST_PREFERENCE = 16384
 """The preference that keepalived assigns to the first unnumbered rule of an address family. It then counts down."""
+_LISTEN_S = 4
+"""How long VRRP listens for a MASTER after a link returns. A reconnected node needs this time to rejoin the cluster."""
 _HINTS_MAX = 500
 """The number of notes after which unknown keywords get no spelling suggestion, which is slow to find."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
@@ -574,6 +576,7 @@ def _own_interface(instance: Instance, block: Statement) -> Tracked:
     keepalived needs a source address on that interface, unless the file specifies one or keepalived generates one.
     """
     link = link_of(instance.places["interface"], instance.interface)
+    link.check.parameters["rise"] = str(_LISTEN_S)
     has_source = any(each.keyword in ("unicast_src_ip", "mcast_src_ip") for each in block.inner)
     if not has_source and not (instance.vmac and instance.ip_version == 6):
         link.check.parameters["ip_version"] = str(instance.ip_version)

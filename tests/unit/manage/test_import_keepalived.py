@@ -613,7 +613,7 @@ def test_script_security_requires_the_default_user_and_is_reported():
 
 def test_interface_needs_an_address_of_its_own_unless_the_source_address_is_configured():
     found = parameters(instance() + instance(name="six", address="fd00::1", number=52))
-    assert found["track-link-eth0"].items() >= {"ip_version": "4", "virtual_ips": "192.0.2.10"}.items()
+    assert found["track-link-eth0"].items() >= {"ip_version": "4", "rise": "4", "virtual_ips": "192.0.2.10"}.items()
     assert found["track-link-eth0-2"].items() >= {"ip_version": "6", "virtual_ips": "fd00::1"}.items()
     assert "ip_version" not in parameters(instance("unicast_src_ip 192.0.2.1"))["track-link-eth0"]
 
