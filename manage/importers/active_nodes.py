@@ -50,7 +50,7 @@ def requested_nodes(services: Sequence[MigratedService], values: Sequence[str]) 
         selected = [each for each in services if group in ("", each.group)]
         if not selected:
             groups = ", ".join(each.group for each in services) or "there are none"
-            raise UsageError(f"--start-on {value}: expected a group that is imported from keepalived ({groups})")
+            raise UsageError(f"--start-on {value}: expected an imported group ({groups})")
         for each in selected:
             if not node or node not in each.tests:
                 raise UsageError(f"--start-on {value}: expected a node of {each.group} ({', '.join(each.tests)})")
@@ -61,10 +61,12 @@ def requested_nodes(services: Sequence[MigratedService], values: Sequence[str]) 
 def collect_evidence(services: Sequence[MigratedService]) -> dict[str, Evidence]:
     """Query the nodes, and return the results by group. Unreachable nodes are left to the preflight checks."""
     found = {each.group: Evidence() for each in services}
-    for node in dict.fromkeys(node for each in services for node in each.tests if node):
+    for node in dict.fromkeys(node for each in services for node in each.tests if node and each.tests[node]):
         tests: list[tuple[str, list[str]]] = []
-        for service in (each for each in services if node in each.tests):
-            own, seen = service.tests[node], found[service.group]
+        for service in services:
+            if (own := service.tests.get(node)) is None:
+                continue
+            seen = found[service.group]
             tests += [(own.is_active, seen.is_active), (own.was_active, seen.was_active), (own.has_log, seen.has_log)]
         failed, error = run_tests(node, [test for test, _ in tests])
         for at, (_, nodes) in enumerate(tests):
@@ -79,22 +81,15 @@ def plan_start(
     """Choose each service's node from the user's request, the current state or the logs, in that order."""
     plan = StartPlan()
     for service in (each for each in services if len(each.tests) > 1):
-        group, seen = service.group, evidence.get(service.group, Evidence())
+        group = service.group
+        seen = Evidence(was_active=[service.last_node]) if service.last_node else evidence.get(group, Evidence())
         active = seen.is_active or seen.was_active
         advice = f"add '--start-on {group}=NODE' to the import"
         if node := requested.get(group) or (active[0] if len(active) == 1 else ""):
             plan.nodes[group] = node
-            if active == [node]:
-                verdict, text = Verdict.SAME, f"{group} starts on {node}, which is its MASTER under keepalived"
-            else:
-                before = f", although it was MASTER on {' and '.join(active)}" if active else ""
-                verdict, text = Verdict.DIFFERS, f"{group} starts on {node} as requested{before}"
-            if group not in requested and seen.was_active != [node]:
-                verdict = Verdict.TO_DO
-                text += f". The journal does not record this, so add '--start-on {group}={node}' to the import"
-            plan.notes.append(PreviewNote(verdict, service.place, text))
+            plan.notes.append(_start_note(service, node, seen, is_requested=group in requested))
         elif service.is_sticky:
-            cause = f"was MASTER on {' and '.join(active)}" if active else "has no known MASTER"
+            cause = f"was active on {' and '.join(active)}" if active else "has no known active node"
             text = f"{group} {cause}, so it may start on a standby node with outdated data: {advice}"
             plan.notes.append(PreviewNote(Verdict.TO_DO, service.place, text))
             plan.problems += [text] if active or seen.has_log else []
@@ -105,6 +100,21 @@ def plan_start(
         )
         plan.notes.append(PreviewNote(Verdict.TO_DO, None, text))
     return plan
+
+
+def _start_note(service: MigratedService, node: str, seen: Evidence, *, is_requested: bool) -> PreviewNote:
+    active, text = seen.is_active or seen.was_active, f"{service.group} starts on {node}"
+    if active == [node]:
+        verdict, text = Verdict.SAME, f"{text}, where it was active"
+    else:
+        before = f", although it was active on {' and '.join(active)}" if active else ""
+        verdict, text = Verdict.DIFFERS, f"{text} as requested{before}"
+    if service.stable_nodes is not None and node not in service.stable_nodes:
+        verdict, text = Verdict.DIFFERS, f"{text}, and then fails back to its preferred node"
+    if not is_requested and seen.was_active != [node]:
+        verdict = Verdict.TO_DO
+        text += f". The journal does not record this, so add '--start-on {service.group}={node}' to the import"
+    return PreviewNote(verdict, service.place, text)
 
 
 def ban_other_nodes(copy: WorkingCopy, services: Sequence[MigratedService], plan: StartPlan) -> dict[str, list[str]]:

@@ -15,7 +15,6 @@ from manage.common.tool_error import Failure
 from manage.language.secret_values import masked_text
 
 _WIDTH = 118
-_QUOTED = re.compile(r"(?<!\w)'.*?(?<![\s=])'(?![\w'])")
 _PASSWORD = re.compile(r"(?m)^((?:@\S+)?[ \t]*password[ \t]+).*")
 
 
@@ -55,6 +54,7 @@ class PreviewNote(Struct, frozen=True):
     verdict: Verdict
     place: Place | None
     text: str
+    """Any lines after the first are commands, which are printed without wrapping."""
 
 
 class NodeFile(Struct, frozen=True):
@@ -90,12 +90,16 @@ class MigratedService(Struct, frozen=True):
 
     group: str
     place: Place
-    tests: dict[str, ActivityTests]
-    """The tests for each node that can run the group."""
+    tests: dict[str, ActivityTests | None]
+    """The nodes that can run the group, each with its tests if the node can be queried."""
     is_sticky: bool
     """Whether the active node depends on earlier failovers, so that the configuration does not determine it."""
     files: tuple[NodeFile, ...] = ()
     """The files to write only on the node where the group starts."""
+    last_node: str = ""
+    """The active node according to the imported files."""
+    stable_nodes: tuple[str, ...] | None = None
+    """The nodes from which the group would not fail back at once, or None if that is unknown."""
 
 
 class Proposal(Struct, frozen=True):
@@ -132,22 +136,17 @@ def format_preview_notes(proposal: Proposal) -> str:
                 places.setdefault(remark.text, {}).update({remark.place: None} if remark.place else {})
         lines += ["", f"{verdict.value}:"] if places else []
         for text, where in places.items():
-            sentence = f"{text} ({_places(where)})" if where else text
-            lines += _wrapped(sentence)
+            sentence, *commands = text.split("\n")
+            lines += textwrap.wrap(
+                f"{sentence} ({_places(where)})" if where else sentence,
+                _WIDTH,
+                initial_indent="  - ",
+                subsequent_indent="    ",
+                break_long_words=False,
+                break_on_hyphens=False,
+            )
+            lines += [f"      {command}" for command in commands]
     return "".join(f"# {line}".rstrip() + "\n" for line in lines)
-
-
-def _wrapped(note: str) -> list[str]:
-    """Format a note as a list item. Quoted text stays on one line, so that commands can be pasted."""
-    lines = textwrap.wrap(
-        _QUOTED.sub(lambda found: found[0].replace(" ", "\0"), note),
-        _WIDTH,
-        initial_indent="  - ",
-        subsequent_indent="    ",
-        break_long_words=False,
-        break_on_hyphens=False,
-    )
-    return [line.replace("\0", " ") for line in lines]
 
 
 def _masked(text: str) -> str:

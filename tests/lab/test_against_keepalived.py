@@ -113,7 +113,7 @@ class Pair:
         self.lab.start()
         self.lab.wait_for("both are online", lambda: "Online: [ n1 n2 ]" in self.shell("n1", "crm_mon -1 || true"))
         command = f"crm configure import n1={CONF} n2={CONF}"
-        assert "db starts on n2, which is its MASTER" in self.shell("n1", f"{command} --dry-run")
+        assert "db starts on n2, where it was active" in self.shell("n1", f"{command} --dry-run")
         # Both nodes are MASTER of some instance. They drop the final advertisements, so that neither takes over.
         chain = "add table ip stop; add chain ip stop in { type filter hook input priority 0; }"
         for node in NODES:

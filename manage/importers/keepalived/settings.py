@@ -352,7 +352,7 @@ class Settings:
             addresses = [word for each in (listed.inner if listed else []) for word in each.words] or ["ADDRESS"]
             quoted = " ".join(f"to {shlex.quote(each)}" for each in addresses)
             line = f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {quoted}"
-            text = f"no email is sent until you configure an alert: run '{line}'"
+            text = f"no email is sent until you configure an alert with this command\n{line}"
             self._note(Verdict.TO_DO, wish.place, text)
         return {word: self._command(entries[word], entries[word].words[2:]) for word in _NOTIFY if word in entries}
 

@@ -856,12 +856,12 @@ def test_preview_shows_sudo_rules_and_masks_passwords() -> None:
 @pytest.mark.parametrize(
     ("active", "logged", "has_log", "requested", "node", "message", "is_rejected"),
     [
-        ("", "n2", "n1 n2", "", "n2", "starts on n2, which is its MASTER", False),
+        ("", "n2", "n1 n2", "", "n2", "starts on n2, where it was active", False),
         ("n2", "n1", "n1", "", "n2", "add '--start-on web=n2'", False),
-        ("", "n1 n2", "n1 n2", "", "", "was MASTER on n1 and n2", True),
+        ("", "n1 n2", "n1 n2", "", "", "was active on n1 and n2", True),
         ("", "n1 n2", "n1 n2", "n2", "n2", "starts on n2 as requested", False),
-        ("", "", "n1", "", "", "has no known MASTER", True),
-        ("", "", "", "", "", "has no known MASTER", False),
+        ("", "", "n1", "", "", "has no known active node", True),
+        ("", "", "", "", "", "has no known active node", False),
     ],
 )
 def test_service_starts_on_its_last_master(active, logged, has_log, requested, node, message, is_rejected):
@@ -880,7 +880,7 @@ def test_state_master_breaks_a_tie_without_causing_failback():
     assert [where(copy, {"n1": {}, "n2": {}}, now) for now in ("", "n1")] == ["n2", "n1"]
 
 
-@pytest.mark.parametrize(("value", "message"), [("n3", "a node of web (n1, n2)"), ("db=n1", "from keepalived (web)")])
+@pytest.mark.parametrize(("value", "message"), [("n3", "a node of web (n1, n2)"), ("db=n1", "imported group (web)")])
 def test_invalid_start_node_is_rejected(files, value, message):
     ran = run(files[0], f"{files[1]} --start-on {value}")
     assert (ran.failed, message in ran.err, ran.cib) == (True, True, cib())
