@@ -285,7 +285,7 @@ def test_a_check_of_keepalived_itself_is_left_out():
      ("service keepalived restart", True), ("systemctl restart keepalived", True),
      ("kill $(cat /var/run/keepalived.pid)", True), ("ps ax | grep [k]eepalived | cut -c-7 | xargs kill", True),
      ("p=$(pgrep -o keepalived)\n/bin/kill $p", True), ("pkill -f 'keepalived'", True), ("kill $PPID", True),
-     ("grep -q up /etc/keepalived/state || pkill nginx", False),
+     ("grep -q up /etc/keepalived/state || pkill nginx", False), ("grep -q up /run/keepalived.state; kill 7", False),
      ("# pkill keepalived", False), ("kill -0 1 || echo gone >>/var/log/keepalived.log", False)],
 )  # fmt: skip
 def test_a_script_that_hands_over_by_stopping_keepalived_is_found_on_the_node(tmp_path, line, stops):
