@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 import os
-from itertools import product
 
 from msgspec import Struct
 
+from cib.configuration import remote_nodes
 from crmsh.levels.command_framework import CommandError, ShellSession
 from lrmd.messages import AgentName, Operation
-from manage.actions.run_on_nodes import run_on
+from manage.actions.resource_test import ResourceTester, ResourceTestStep, primitives_to_test
 from manage.agents.agent_process import LocalAgentResult, run_agent_locally
 from manage.agents.manual_operations import UNNAMED, format_operation_result, operation_of, primitive_of
 from manage.agents.ocf_conformance import check_conformance
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import named_values
+from manage.configuration.commit import touched_names
+from manage.configuration.sections import RESOURCES
 from manage.language.agent_names import find_agent
 from manage.language.parsed_objects import AgentSpec
-from manage.status.queries import active_nodes
 
 _CHECK_MS = 20_000
-_NOT_RUNNING = 7
-TRIAL_S = 600
 
 
 class AgentResult(Struct, frozen=True):
@@ -48,18 +48,6 @@ class AgentChecks(Struct, frozen=True):
     """The results of the OCF conformance checks."""
 
     checks: list[AgentCheck]
-
-
-class ResourceTestStep(Struct, frozen=True):
-    """One action of a resource test."""
-
-    node: str
-    resource: str
-    action: str
-    """`check`, `start` or `stop`."""
-    passed: bool
-    rc: int
-    output: str
 
 
 class ResourceTest(Struct, frozen=True):
@@ -140,33 +128,46 @@ def _is_unmanaged(data: bytes, name: str) -> bool:
 
 def try_resources(session: ShellSession, arguments: list[str]) -> None:
     """Start, monitor and stop inactive resources on one node at a time, bypassing the cluster."""
-    known = session.copy.names("primitive", "group", "clone", "master", "bundle")
-    names = [word for word in arguments if word in known]
-    nodes = [word for word in arguments if word not in known] or [os.uname().nodename]
-    for name in names:
-        if where := active_nodes(session.copy.base, name):
-            raise CommandError(f"'{name}' runs on {', '.join(where)}: stop it first")
+    primitives, named = _test_arguments(session, [word for word in arguments if word not in ("--all", "--promote")])
+    members = session.copy.member_names()
+    nodes = list(dict.fromkeys([*named, *(members if "--all" in arguments else ())]))
+    if not nodes:
+        nodes = [os.uname().nodename]
+        if len(members) > 1:
+            session.info(f"testing on {nodes[0]} only: add --all to test on every cluster node")
 
-    def run_step(action: str, name: str, node: str, expected: int = 0) -> bool:
-        (ran,) = run_on([node], ["crm_resource", f"--force-{action}", "-r", name], TRIAL_S)
-        passed = ran.reached and ran.code == expected
-        step = ResourceTestStep(node, name, action, passed, ran.code, ran.err.strip() or ran.out.strip())
-        verdict = "right" if passed else f"exit code {ran.code}, not {expected}: {step.output}"
-        session.report(ResourceTest([step]), f"{node}: {name} {action}: {verdict}", append=True)
-        return passed
+    def print_step(step: ResourceTestStep) -> None:
+        verdict = "right" if step.passed else f"exit code {step.rc}: {step.output}"
+        session.report(ResourceTest([step]), f"{step.node}: {step.resource} {step.action}: {verdict}", append=True)
 
-    for name, node in product(names, nodes):
-        if not run_step("check", name, node, _NOT_RUNNING):
-            raise CommandError(f"cannot confirm that '{name}' is stopped on {node}, so nothing was started")
-    failed = False
-    for name, node in product(names, nodes):
-        try:
-            failed |= not (run_step("start", name, node) and run_step("check", name, node))
-        finally:
-            stopped = run_step("stop", name, node)
-        if not stopped:
-            raise CommandError(
-                f"'{name}' failed to stop on {node}: stop it there manually before it is started elsewhere"
+    tester = ResourceTester(session.backend, primitives, print_step, promote="--promote" in arguments)
+    try:
+        passed = tester.run(nodes, session.info)
+    finally:
+        for name, node in reversed(tester.may_be_active.items()):
+            session.error(f"'{name}' may still be active on {node}: run 'crm_resource --force-stop -r {name}' there")
+        if tester.bans:
+            session.error(
+                "the tested resources remain banned from all nodes. When they are stopped, run "
+                f"'crm configure delete {' '.join(tester.bans)}'"
             )
-    if failed:
+    if not passed:
         raise CommandError("the resource test failed: see the results above")
+
+
+def _test_arguments(session: ShellSession, words: list[str]) -> tuple[list[str], list[str]]:
+    """Return the primitives and nodes that the arguments of `rsctest` name."""
+    copy = session.copy
+    machines = remote_nodes(copy.document)
+    resources = [name for name in copy.names(*RESOURCES) if name not in machines]
+    known = [*resources, *copy.member_names(), *machines]
+    for word in words:
+        if word not in known:
+            raise CommandError(f"rsctest: there is no resource or node '{word}'{did_you_mean(word, known)}")
+    names = [word for word in words if word in resources]
+    if not names:
+        raise CommandError("rsctest: specify at least one resource")
+    primitives = primitives_to_test(copy, names)
+    if pending := sorted({*names, *primitives}.intersection(touched_names(copy))):
+        raise CommandError(f"rsctest: '{pending[0]}' has uncommitted changes: run 'commit' first")
+    return primitives, [word for word in words if word not in resources]
