@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -16,12 +17,13 @@ from manage.status.queries import active_nodes
 
 if TYPE_CHECKING:
     from crmsh.levels import resource_status
-    from manage.actions import resource_restart
+    from manage.actions import resource_restart, safe_stop
     from manage.configuration import predicted_actions
 else:
     predicted_actions = on_demand("manage.configuration.predicted_actions")
     resource_restart = on_demand("manage.actions.resource_restart")
     resource_status = on_demand("crmsh.levels.resource_status")
+    safe_stop = on_demand("manage.actions.safe_stop")
 
 
 def _may_remove(session: ShellSession, what: str) -> bool:
@@ -35,18 +37,38 @@ def _may_remove(session: ShellSession, what: str) -> bool:
     )
 
 
-def _set_meta(session: ShellSession, names: list[str], attribute: str, value: str) -> None:
-    def change(copy: WorkingCopy) -> list[str]:
-        may_remove = partial(_may_remove, session)
-        return [sentence for name in names for sentence in set_meta_of(copy, name, attribute, value, may_remove)]
+def _set_meta(
+    session: ShellSession,
+    words: list[str],
+    attribute: str,
+    value: str,
+    check: Callable[[WorkingCopy, list[str]], None] | None = None,
+) -> list[str]:
+    """Set a meta attribute on resources and tags, and return the resources. `check` may reject the change."""
+    names: list[str] = []
 
-    edit_and_report(session, change, with_status=False)
+    def change(copy: WorkingCopy) -> list[str]:
+        names[:] = [name for word in words for name in _resources_named(copy, word)]
+        may_remove = partial(_may_remove, session)
+        notices = [sentence for name in names for sentence in set_meta_of(copy, name, attribute, value, may_remove)]
+        if check is not None:
+            check(copy, names)
+        return notices
+
+    edit_and_report(session, change, with_status=check is not None)
+    return names
+
+
+def _resources_named(copy: WorkingCopy, word: str) -> list[str]:
+    element = copy.find(word)
+    if element is None or element.tag != "tag":
+        return [word]
+    return [each.get("id", "") for each in element.iterchildren("obj_ref")]
 
 
 def start(session: ShellSession, arguments: list[str]) -> None:
     """Set the target role of resources to Started."""
-    _set_meta(session, arguments, "target-role", "Started")
-    _warn_if_unmanaged(session, arguments, "start")
+    _warn_if_unmanaged(session, _set_meta(session, arguments, "target-role", "Started"), "start")
 
 
 def _warn_if_unmanaged(session: ShellSession, names: list[str], verb: str) -> None:
@@ -56,8 +78,12 @@ def _warn_if_unmanaged(session: ShellSession, names: list[str], verb: str) -> No
 
 def stop(session: ShellSession, arguments: list[str]) -> None:
     """Set the target role of resources to Stopped."""
-    _set_meta(session, arguments, "target-role", "Stopped")
-    _warn_if_unmanaged(session, arguments, "stop")
+    words = [word for word in arguments if word not in ("--safe", "--allow-moves")]
+    is_safe, allow_moves = "--safe" in arguments, "--allow-moves" in arguments
+    if not words or (allow_moves and not is_safe):
+        raise CommandError("usage: stop [--safe [--allow-moves]] RSC…")
+    check = partial(safe_stop.reject_side_effects, session.backend, allow_moves=allow_moves) if is_safe else None
+    _warn_if_unmanaged(session, _set_meta(session, words, "target-role", "Stopped", check), "stop")
 
 
 def restart(session: ShellSession, arguments: list[str]) -> None:
@@ -102,8 +128,8 @@ def demote(session: ShellSession, arguments: list[str]) -> None:
 
 def manage(session: ShellSession, arguments: list[str]) -> None:
     """Set is-managed=true on resources."""
-    _set_meta(session, arguments, "is-managed", "true")
-    for found in find_unmanaged(session.backend, arguments):
+    names = _set_meta(session, arguments, "is-managed", "true")
+    for found in find_unmanaged(session.backend, names):
         session.warning(f"is-managed was set, but the cluster still does not manage '{found.resource}': {found.text}")
 
 
