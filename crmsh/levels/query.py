@@ -8,17 +8,41 @@ from collections.abc import Callable
 from crmd.client_errors import ClientError
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from manage.cib_backend import BackendError
-from manage.status.conditions import NO_DC, NODE_STATES, RESOURCE_STATES, Answer, cluster_of, node_is, resource_is
+from manage.status.conditions import (
+    NO_DC,
+    NODE_STATES,
+    RESOURCE_SETTINGS,
+    RESOURCE_STATES,
+    Answer,
+    cluster_of,
+    node_is,
+    resource_has,
+    resource_is,
+    resource_is_in,
+)
 from pengine.working_set.cluster_model import Cluster
 
 _RESULTS = {True: ("true", 0), False: ("false", 3), None: ("unknown", 4)}
 """The output and exit code of each answer. Errors exit with 1 or 2, so they cannot be mistaken for an answer."""
+_RESOURCE_CONDITIONS = (*RESOURCE_STATES, *RESOURCE_SETTINGS, "in")
 
 
 def resource(session: ShellSession, arguments: list[str]) -> None:
-    """Test the state of a resource."""
-    _check_state(arguments[1], RESOURCE_STATES)
-    _report(session, lambda cluster: resource_is(cluster, *arguments))
+    """Test the state, a setting or the parent of a resource."""
+    name, condition, *rest = arguments
+    _check_state(condition, _RESOURCE_CONDITIONS)
+    if condition in RESOURCE_STATES:
+        _report(session, lambda cluster: resource_is(cluster, *arguments))
+        return
+    if bool(rest) != (condition == "in"):
+        raise CommandError(f"query: '{condition}' {'takes no node' if rest else 'needs a group, clone or bundle'}")
+
+    def evaluate(cluster: Cluster) -> Answer:
+        if session.backend.is_filtered():
+            return Answer(None, "ACLs may hide part of the configuration")
+        return resource_is_in(cluster, name, rest[0]) if rest else resource_has(cluster, name, condition)
+
+    _report(session, evaluate)
 
 
 def node(session: ShellSession, arguments: list[str]) -> None:
@@ -62,9 +86,9 @@ LEVEL = Level(
     name="query",
     summary="test a condition and answer by exit code",
     commands=commands(
-        Command("resource", resource, f"resource RSC {{{'|'.join(RESOURCE_STATES)}}} [NODE]",
+        Command("resource", resource, "resource RSC {STATE [NODE]|SETTING|in PARENT}",
                 "test the state of a resource", minimum=2, maximum=3,
-                arguments=("resource", "|".join(RESOURCE_STATES), "node"), example="resource db promoted n1"),
+                arguments=("resource", "|".join(_RESOURCE_CONDITIONS), "node"), example="resource db promoted n1"),
         Command("node", node, f"node NODE {{{'|'.join(NODE_STATES)}}}", "test the state of a node", minimum=2,
                 maximum=2, arguments=("node", "|".join(NODE_STATES)), example="node n1 online"),
     ),

@@ -5,7 +5,7 @@ Missing evidence never counts as "stopped". This also covers status that an ACL 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
 
 from msgspec import Struct
@@ -18,7 +18,7 @@ from ipc import exit_codes
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.tool_error import Failure
 from manage.status.service_status import run_scheduler
-from pengine.constants import BUNDLE, IN_GRAPH, PRIMITIVE, PROMOTED, STOPPED
+from pengine.constants import BUNDLE, CLONE, GROUP, IN_GRAPH, PRIMITIVE, PROMOTED, STOPPED
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.status.operation_result import PENDING
@@ -26,7 +26,7 @@ from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.nodes import is_connecting
 
-RESOURCE_STATES = ("started", "stopped", "promoted", "unpromoted")
+RESOURCE_STATES = ("started", "stopped", "promoted", "unpromoted", "failed")
 NODE_STATES = ("online", "standby", "maintenance", "dc")
 
 
@@ -63,10 +63,7 @@ def resource_is(cluster: Cluster, name: str, state: str, node: str | None = None
 
     Without a node, `stopped` must hold on every node, and the other states on at least one.
     """
-    resources = [each for each in cluster.by_id.values() if name in (each.id, base_name(each.id))]
-    if not resources:
-        known = sorted({base_name(each) for each in cluster.by_id})
-        raise Failure(exit_codes.NO_SUCH, f"there is no resource '{name}'{did_you_mean(name, known)}")
+    resources = _existing(cluster, name)
     evidence = _Evidence(cluster, resources)
     if state in ("promoted", "unpromoted") and not evidence.is_promotable:
         raise Failure(exit_codes.USAGE, f"resource '{name}' is not promotable: expected started or stopped")
@@ -76,6 +73,53 @@ def resource_is(cluster: Cluster, name: str, state: str, node: str | None = None
     # Nodes with active instances come first, because they often decide the answer without a scheduler run.
     nodes.sort(key=lambda each: not evidence.active_on(each))
     return _combined((evidence.holds(state, each) for each in nodes), decisive=state != "stopped")
+
+
+def resource_has(cluster: Cluster, name: str, setting: str) -> Answer:
+    """Return whether one of `RESOURCE_SETTINGS` applies to a resource. Raise Failure for an unknown name."""
+    resources = _instances(cluster, name) if setting == "exists" else _existing(cluster, name)
+    return _unreliable(cluster) or Answer(bool(resources) and RESOURCE_SETTINGS[setting](resources))
+
+
+def resource_is_in(cluster: Cluster, name: str, parent: str) -> Answer:
+    """Return whether a resource is inside a group, clone or bundle. Raise Failure for an unknown name."""
+    wanted, holder = _existing(cluster, parent), _existing(cluster, name)[0].parent
+    while holder is not None and holder not in wanted:
+        holder = holder.parent
+    return _unreliable(cluster) or Answer(holder is not None)
+
+
+def _instances(cluster: Cluster, name: str) -> list[Resource]:
+    return [each for each in cluster.by_id.values() if name in (each.id, base_name(each.id))]
+
+
+def _existing(cluster: Cluster, name: str) -> list[Resource]:
+    resources = _instances(cluster, name)
+    if not resources:
+        known = sorted({base_name(each) for each in cluster.by_id})
+        raise Failure(exit_codes.NO_SUCH, f"there is no resource '{name}'{did_you_mean(name, known)}")
+    return resources
+
+
+def _every_primitive(test: Callable[[Resource], bool]) -> Callable[[list[Resource]], bool]:
+    return lambda resources: all(test(part) for each in resources for part in _primitives(each, serving=True))
+
+
+RESOURCE_SETTINGS: dict[str, Callable[[list[Resource]], bool]] = {
+    "exists": lambda resources: any(not each.removed for each in resources),
+    "enabled": _every_primitive(lambda each: each.settings.target_role != STOPPED),
+    "disabled": _every_primitive(lambda each: each.settings.target_role == STOPPED),
+    "managed": _every_primitive(lambda each: each.managed),
+    "unmanaged": _every_primitive(lambda each: not each.managed),
+    "maintenance": _every_primitive(lambda each: each.maintenance),
+    "primitive": lambda resources: resources[0].kind == PRIMITIVE,
+    "group": lambda resources: resources[0].kind == GROUP,
+    "clone": lambda resources: resources[0].kind == CLONE,
+    "bundle": lambda resources: resources[0].kind == BUNDLE,
+    "promotable": _every_primitive(lambda each: each.top().settings.promotable),
+    "stonith": _every_primitive(lambda each: each.standard == "stonith"),
+}
+"""The conditions that do not depend on a node. Each test receives the instances of one resource."""
 
 
 def _combined(answers: Iterable[Answer], *, decisive: bool) -> Answer:
@@ -166,7 +210,11 @@ class _Evidence:
     def holds(self, state: str, node: Node) -> Answer:
         """Return whether the resource is in a state on one node."""
         active = self.active_on(node)
-        if reason := _unsettled(node) or self._unmonitored(node, active) or self._changing(node, active):
+        if reason := _unsettled(node) or self._unmonitored(node, active):
+            return Answer(None, reason)
+        if state == "failed":
+            return Answer(True) if any(each.found.failed for each in active) else self._if_probed(node, answer=False)
+        if reason := self._changing(node, active):
             return Answer(None, reason)
         if state == "stopped":
             return Answer(False) if active else self._if_probed(node, answer=True)
