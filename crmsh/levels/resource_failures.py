@@ -7,7 +7,7 @@ import time
 from msgspec import Struct
 
 from cib.values.attribute_names import base_name
-from cib.values.scalars import score_or
+from cib.values.scalars import INFINITY, score_or
 from crmd.client import ClientError
 from crmd.messages import Done
 from crmsh.levels.autocommit import FORCE_WORDS, edited
@@ -147,14 +147,17 @@ def failcount(session: ShellSession, arguments: list[str]) -> None:
         if node:
             node_element(copy, node)
         found = failcounts_of(session.backend.parsed(), resource, node)
-        lines = [f"scope=status name={name} value={value}{'' if node else f' node={at}'}" for at, name, value in found]
+        lines = [] if node else [f"scope=status name={name} value={value} node={at}" for at, name, value in found]
+        total = sum(score_or(value) for _, _, value in found)
         session.report(
             FailCountAttributes([FailCountAttribute(at, name, score_or(value)) for at, name, value in found]),
-            "\n".join(lines) or f"scope=status name=fail-count-{resource} value=0",
+            "\n".join(lines)
+            or f"scope=status name=fail-count-{resource} value={total if total < INFINITY else 'INFINITY'}",
         )
-    elif verb == "set" and len(arguments) >= 4:
+    elif verb == "set" and 4 <= len(arguments) <= 6:
         check_resource(read_copy(session.backend), resource)
-        set_failcount(session.backend, resource, node, arguments[3], arguments[4:])
+        if not set_failcount(session.backend, resource, node, arguments[3], arguments[4:]):
+            session.info(f"'{resource}' has no fail count on {node}, so nothing was changed")
     elif verb == "delete":
         delete_failcount(session.backend, resource, node)
     else:

@@ -35,8 +35,8 @@ def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") ->
     return found
 
 
-def set_failcount(backend: Backend, resource: str, node: str, value: str, operation: list[str]) -> None:
-    """Set a resource's fail count on a node. Raises ActionError.
+def set_failcount(backend: Backend, resource: str, node: str, value: str, operation: list[str]) -> bool:
+    """Set a resource's fail count on a node, and return False if there was nothing to clear. Raises ActionError.
 
     `operation` optionally holds an operation name and interval. If it is empty, the total count is set.
     """
@@ -45,20 +45,25 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
     task = operation[0] if operation else ""
     interval_ms = _interval_ms(operation[1]) if len(operation) > 1 else -1
     node = node_element(read_copy(backend), node).get("uname", "")
-    if inside := sorted(primitives_within(backend.parsed(), resource)):
-        if value.strip("0"):
-            text = f"'{resource}' has no fail count of its own: specify one of its primitives ({', '.join(inside)})"
-            raise ActionError(exit_codes.INVALID_PARAMETER, text)
-        for each in inside:
-            set_failcount(backend, each, node, value, operation)
+    inside = sorted(primitives_within(backend.parsed(), resource))
+    if inside and value.strip("0"):
+        text = f"'{resource}' has no fail count of its own: specify one of its primitives ({', '.join(inside)})"
+        raise ActionError(exit_codes.INVALID_PARAMETER, text)
     counts = [name for _, name, _ in failcounts_of(backend.parsed(), "", node)]
-    counted = failures_of(counts, resource, task, interval_ms)
+    own = [name for each in inside or [resource] for name in failures_of(counts, each)]
+    counted = failures_of(own, "", task, interval_ms)
+    if not counted and not value.strip("0"):
+        if not own:
+            return False
+        text = f"'{resource}' has no fail count for '{' '.join(operation)}' on {node}: its counts are {', '.join(own)}"
+        raise ActionError(exit_codes.NO_SUCH, text)
     if value.strip("0"):
         name = f"{FAIL_COUNT}{resource}#{task or 'start'}_{max(interval_ms, 0)}"
         name, counted = (counted[0], counted[1:]) if counted else (name, ())
         change_attribute(backend, node, name, value, "reboot")
     for name in counted:
         _delete_failure_attributes(backend, node, name)
+    return True
 
 
 def _interval_ms(text: str) -> int:

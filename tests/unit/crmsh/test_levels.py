@@ -115,7 +115,7 @@ def test_maintenance_of_the_cluster_is_a_property(cib: Path) -> None:
 
 
 def test_fail_counts_are_shown_and_deleted(cib: Path) -> None:
-    assert "name=fail-count-vip#monitor_10000 value=1" in run(cib, "resource failcount vip show alpha").out
+    assert "name=fail-count-vip#monitor_10000 value=1" in run(cib, "resource failcount vip show").out
     assert run(cib, "resource failcount db show alpha").out == "scope=status name=fail-count-db value=0\n"
     assert "resource 'bd' does not exist" in run(cib, "resource failcount bd show").err
     assert "fail-count" not in run(cib, "resource failcount vip delete alpha").cib
@@ -126,7 +126,7 @@ def test_fail_counts_of_a_cloned_group_are_those_of_its_members(cib: Path, forge
     made = ("configure primitive m ocf:pacekeeper:Dummy", "configure group inner m", "configure clone outer inner")
     for line in (*made, "resource failcount m set alpha 3"):
         run(cib, line)
-    assert run(cib, "resource failcount outer show alpha").out == "scope=status name=fail-count-m#start_0 value=3\n"
+    assert run(cib, "resource failcount outer show alpha").out == "scope=status name=fail-count-outer value=3\n"
     assert (
         "'outer' has no fail count of its own: specify one of its primitives (m"
         in run(cib, "resource failcount outer set alpha 1").err
@@ -137,7 +137,7 @@ def test_fail_counts_of_a_cloned_group_are_those_of_its_members(cib: Path, forge
 def test_set_fail_count_becomes_the_effective_value(cib: Path) -> None:
     def shown(words: str) -> str:
         assert run(cib, f"resource failcount vip set alpha {words}").err == ""
-        return run(cib, "resource failcount vip show alpha").out
+        return run(cib, "resource failcount vip show").out.replace(" node=alpha", "")
 
     assert shown("5") == "scope=status name=fail-count-vip#monitor_10000 value=5\n"
     assert shown("7 monitor 10s") == "scope=status name=fail-count-vip#monitor_10000 value=7\n"
@@ -146,6 +146,19 @@ def test_set_fail_count_becomes_the_effective_value(cib: Path) -> None:
     )
     assert shown("0 monitor") == "scope=status name=fail-count-vip#start_0 value=2\n"
     assert shown("0") == "scope=status name=fail-count-vip value=0\n"
+
+
+@pytest.mark.parametrize(("count", "total"), [("100", "101"), ("INFINITY", "INFINITY")])
+def test_fail_count_of_a_node_is_the_sum_of_its_operations(cib: Path, count: str, total: str) -> None:
+    ran = run(cib, f"resource failcount vip set alpha {count} stop", "resource failcount vip show alpha")
+    assert ran.out == f"scope=status name=fail-count-vip value={total}\n"
+
+
+@pytest.mark.parametrize("operation", ["start", "monitor 5"])
+def test_clearing_the_count_of_the_wrong_operation_fails(cib: Path, operation: str) -> None:
+    ran = run(cib, f"resource failcount vip set alpha 0 {operation}")
+    assert ran.failed
+    assert "its counts are fail-count-vip#monitor_10000" in ran.err
 
 
 def test_live_only_commands_reject_a_cib_file(cib: Path) -> None:
