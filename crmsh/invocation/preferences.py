@@ -76,6 +76,9 @@ PREFERENCES = {
     "obscure-pattern": Preference(
         "core.obscure_pattern", "", (), "patterns of parameter names whose values are masked, such as 'passw* | ip'"
     ),
+    "sanitize-rule": Preference(
+        "report.sanitize_rule", "", (), "patterns of further parameter names that 'crm report' masks"
+    ),
     "add-quotes": Preference(
         "core.add_quotes", "yes", _BOOLEAN, "treat a command-line argument that contains spaces as one word"
     ),

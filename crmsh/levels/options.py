@@ -9,7 +9,13 @@ from crmsh.levels.command_framework import Command, CommandError, Level, ShellSe
 from crmsh.levels.json_documents import Settings
 from manage.common.crm_syntax_errors import did_you_mean
 
-_EXAMPLE_VALUES = {"editor": "vi", "pager": "less", "user": "alice", "obscure-pattern": "'passw* | ip'"}
+_EXAMPLE_VALUES = {
+    "editor": "vi",
+    "pager": "less",
+    "user": "alice",
+    "obscure-pattern": "'passw* | ip'",
+    "sanitize-rule": "'pin|ip.*:raw'",
+}
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:

@@ -14,6 +14,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO, Literal
 
+from msgspec.structs import replace
+
 from cib.configuration import remote_nodes
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.json_documents import Files
@@ -30,6 +32,7 @@ from manage.common.tool_error import Failure
 from manage.history.log_files import entries_between, merged
 from manage.history.log_locations import open_source
 from manage.history.time_formats import show_time
+from manage.report.agent_traces import IN_REPORT
 from manage.report.crmsh_format import DESCRIPTION, adapt
 from manage.report.log_analysis import LogAnalysis
 from manage.report.remote_collection import PROBLEMS, fetch, report_progress
@@ -47,6 +50,11 @@ def report(session: ShellSession, arguments: list[str]) -> None:
         request = read_collection(collector, arguments[1:]) if collector else read_request(arguments)
     except UsageError as error:
         raise CommandError(f"report: {error}", ("'crm report --help' lists the options",), exit_codes.USAGE) from None
+    rules = session.preference("sanitize-rule").replace("|", " ").split()
+    request = replace(request, patterns=(*request.patterns, *rules))
+    for pattern in request.patterns:
+        if set(pattern) & set("^$+(){}\\"):
+            session.warning(f"the pattern '{pattern}' may mask nothing: use * or .* instead of a regular expression")
     if session.json and (collector or request.stream):
         raise CommandError("report: --json cannot be used when the archive is written to standard output")
     if collector:
@@ -60,6 +68,8 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     made, problems = make_report(session.backend, request, session.info if request.verbose else _ignore_progress)
     for problem in problems:
         session.warning(problem)
+    if problems and os.geteuid():
+        session.info("only root can read all files and reach other nodes without ssh: run 'sudo crm report'")
     if request.for_crmsh and not request.analysis:
         return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
     session.report(Files([str(made)]), str(made))
@@ -78,8 +88,8 @@ def make_report(
 ) -> tuple[Path, list[str]]:
     """Create a `crm report` archive.
 
-    Return its path and a list of the items that could not be collected. `tell` is called with progress messages. Raise
-    Failure on error.
+    Return its path and a list of warnings, such as items that could not be collected. `tell` is called with progress
+    messages. Raise Failure on error.
     """
     target = Path(request.destination + ("" if request.directory else PACKED))
     if target.exists() and not request.replace:
@@ -100,7 +110,14 @@ def make_report(
                 with report_progress(top / here, tell):
                     problems = [f"{here}: {problem}" for problem in _own_part(top, here, request, backend)]
             problems += fetch([name for name in wanted if name != here], top, request, tell)
+            if not any(top.iterdir()):
+                raise Failure(exit_codes.UNAVAILABLE, "no report was created: no node sent any data", tuple(problems))
             (top / ANALYSIS).write_text("\n".join(_analysis(top, request, problems)) + "\n", encoding="utf-8")
+            if any(top.glob(f"*/{IN_REPORT}")):
+                problems.append(
+                    "the report contains agent traces. Secret parameters are masked, but secrets that an agent reads "
+                    f"from files are not: check the directories NODE/{IN_REPORT} before you share the report"
+                )
             if request.for_crmsh:
                 _adapt(top, wanted)
             _put(top, target, request)

@@ -5,6 +5,8 @@ Unavailable items are reported and do not stop the collection.
 
 from __future__ import annotations
 
+import codecs
+import io
 import os
 import subprocess
 import sys
@@ -17,17 +19,21 @@ import msgspec
 from cib.disk.archived_versions import archived
 from cib.tree.xml import MalformedXml, parse_xml, to_text
 from crmd.incidents.storage import DIRECTORY, IncidentFiles
+from crmsh.invocation import preferences
 from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
 from host.corosync import local_corosync
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.cib_backend import Backend, BackendError
-from manage.common.compression import packed
+from manage.common.compression import packed, read_at_most
 from manage.common.tool_error import Failure
-from manage.history.log_files import lines_between
+from manage.history.log_entry import TimestampParser
+from manage.history.log_files import lines_of_file, with_rotated
+from manage.history.log_line_splitting import read_lines
 from manage.history.log_locations import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
 from manage.history.scheduler_inputs import saved_inputs
+from manage.report import agent_traces
 from manage.report.report_options import ReportRequest
 from manage.report.secret_masking import Masking
 from manage.text_diff import configuration_text
@@ -38,6 +44,9 @@ COMMANDS = ("uptime", "ip -brief address", "df -h", "free -m", "ps -eo pid,ppid,
 """The commands whose output goes into system.txt."""
 OF_COROSYNC = ("corosync -v", "corosync-cfgtool -n", "corosync-quorumtool -s", "corosync-cmapctl runtime.config.")
 COMMAND_S_MAX = 20
+COPIED_BYTES_MAX = 32 << 20
+"""The size limit for a file that is copied whole, and for all agent traces together."""
+_HEAD_BYTES = 65_536
 
 
 class NodeCollector:
@@ -54,16 +63,20 @@ class NodeCollector:
     def collect(self) -> None:
         """Collect all files. Raise OSError if the report cannot be written."""
         self._into.mkdir(parents=True, exist_ok=True)
+        self._cib()
+        self._earlier_versions()
+        self._inputs()
         log = Path(self._request.log) if self._request.log else log_of(self._directories)
         self._log(log, LOG_NAMES[0])
         for name in self._request.extra_logs:
-            self._log(Path(name), f"{Path(name).name}.txt")
+            self._extra_file(Path(name))
         self._write(ZONE_FILE, zone_name(os.environ.get("TZ", "")))
-        self._inputs()
         self._incidents()
-        self._cib()
-        self._earlier_versions()
+        self._traces()
         self._configuration_files()
+        for name in (preferences.SYSTEM_FILE, os.path.join(preferences.directory(), "crm.conf")):
+            if os.path.isfile(name):
+                self._copy(Path(name), f"crm.conf.d{os.path.abspath(name)}", self._masking.text)
         if local_corosync.is_engine():
             self._corosync()
         self._write("versions.txt", _versions())
@@ -78,7 +91,56 @@ class NodeCollector:
         if not path.is_file():
             self.problems.append(f"there is no log {path}: specify the log file with -l")
             return
-        self._lines(name, lambda: lines_between(path, self._request.since, self._request.until, process_zone()))
+        self._lines(name, lambda: self._readable_lines(path))
+
+    def _readable_lines(self, log: Path) -> Iterator[tuple[float, str]]:
+        """Yield the period's entries from a log and its rotated files, continuing after a damaged file."""
+        for path in with_rotated(log):
+            try:
+                yield from lines_of_file(path, self._request.since, self._request.until, process_zone())
+            except Failure as failure:
+                self.problems.append(failure.text)
+
+    def _extra_file(self, path: Path) -> None:
+        """Collect a file named with -E: the period's entries if it has timestamps, otherwise the whole file."""
+        name, clock = f"{path.name}.txt", TimestampParser(process_zone(), self._request.until)
+        head = b""
+        with suppress(OSError, ValueError):  # `_log` reports these errors.
+            head = read_at_most(path, path.name, _HEAD_BYTES) if path.is_file() else b""
+        if head and all(clock.at(line) is None for line in read_lines(io.BytesIO(_decoded(head).encode()))):
+            self._copy(path, name, self._masking.text)
+        else:
+            self._log(path, name)
+
+    def _copy(self, path: Path, name: str, masked: Callable[[str], str]) -> None:
+        try:
+            data = read_at_most(path, path.name, COPIED_BYTES_MAX + 1)
+        except (OSError, ValueError) as error:
+            self.problems.append(f"cannot read {path}: {error}")
+            return
+        text = _decoded(data)
+        if len(data) > COPIED_BYTES_MAX:
+            self.problems.append(f"{path} was omitted, because it exceeds {COPIED_BYTES_MAX >> 20} MiB")
+        elif "\0" in text:
+            self.problems.append(f"{path} was omitted, because it contains NUL bytes, so secrets cannot be masked")
+        else:
+            (self._into / name).parent.mkdir(parents=True, exist_ok=True)
+            self._write(name, masked(text))
+
+    def _traces(self) -> None:
+        """Collect the agent traces from the default directory and from those configured during the period."""
+        size = 0
+        for name in sorted(filter(os.path.isabs, {agent_traces.DEFAULT_DIRECTORY, *self._masking.values["trace_dir"]})):
+            try:
+                for path in agent_traces.traces_between(Path(name), self._request.since, self._request.until):
+                    size += path.stat().st_size
+                    if size > COPIED_BYTES_MAX:
+                        text = f"some traces in {name} were omitted, because they exceed {COPIED_BYTES_MAX >> 20} MiB"
+                        self.problems.append(f"{text}: select a shorter period with -f and -t")
+                        break
+                    self._copy(path, agent_traces.IN_REPORT + os.path.abspath(path), self._masking.trace)
+            except OSError as error:
+                self.problems.append(f"not all traces in {name} could be collected: {error.strerror}")
 
     def _lines(self, name: str, lines: Callable[[], Iterator[tuple[float, str]]]) -> None:
         try:
@@ -87,8 +149,6 @@ class NodeCollector:
                     file.write(f"{self._masking.text(line)}\n")
         except PermissionError as error:
             self.problems.append(f"{error.filename} cannot be read by this user")
-        except Failure as failure:
-            self.problems.append(failure.text)
 
     def _inputs(self) -> None:
         kept = self._directories.state / INPUTS
@@ -118,7 +178,7 @@ class NodeCollector:
 
         Use the copy on disk if the live CIB is unavailable. Also add the cluster status, if it is available.
         """
-        backend = self._backend
+        backend, has_status = self._backend, False
         try:
             data = backend.read()
         except BackendError as error:
@@ -132,12 +192,14 @@ class NodeCollector:
                 self.problems.append(f"there is no configuration: {missing}")
                 return
         else:
-            self._write_generated("crm_mon.txt", lambda: status_text(backend))
+            has_status = True
             with suppress(MalformedXml):
                 data = to_text(parse_xml(data)).encode()  # grep, diff and crmsh's history read it by lines
         data = self._masking.document(data)
         (self._into / "cib.xml").write_bytes(data)
         self._write_generated("configuration.txt", lambda: configuration_text(data))
+        if has_status:
+            self._write_generated("crm_mon.txt", lambda: self._masking.raw(status_text(backend)))
 
     def _earlier_versions(self) -> None:
         """Add the archived CIB versions from the report's time range to the report, together with the last version from
@@ -179,16 +241,19 @@ class NodeCollector:
         self._write_generated(
             "corosync.conf", lambda: self._masking.corosync_conf(readable(local_corosync.read_text()))
         )
-        self._write("corosync.txt", "".join(map(_command_output, OF_COROSYNC)))
+        self._write("corosync.txt", self._masking.raw("".join(map(_command_output, OF_COROSYNC))))
         with suppress(Failure):  # already reported above
-            if log := local_corosync.read_root().get("logging.logfile"):
+            root = local_corosync.read_root()
+            if (log := root.get("logging.logfile")) and (
+                root.get("logging.to_logfile") == "yes" or os.path.exists(log)
+            ):
                 self._log(Path(log), "corosync.log")
 
     def _system_log(self) -> None:
         since, until = self._request.since, self._request.until
         path = next((Path(name) for name in SYSTEM_LOGS if os.access(name, os.R_OK)), None)
         if path is not None:
-            self._lines("messages.txt", lambda: lines_between(path, since, until, process_zone()))
+            self._lines("messages.txt", lambda: self._readable_lines(path))
             return
         command = ["journalctl", "--quiet", "--no-pager", "-o", "short-iso", f"--since=@{since}", f"--until=@{until}"]
         try:
@@ -201,6 +266,11 @@ class NodeCollector:
                 self._lines("messages.txt", lambda: ((0.0, line.rstrip("\n")) for line in lines))
         except OSError:
             self.problems.append("cannot read the system log: there is no readable log file and no journalctl")
+
+
+def _decoded(data: bytes) -> str:
+    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
 
 
 def _versions() -> str:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import heapq
+import lzma
 import os
 import re
+import zlib
 from collections.abc import Iterable, Iterator
 from datetime import tzinfo
 from pathlib import Path
 from typing import IO
 
+from ipc import exit_codes
 from manage.common.compression import is_packed, open_unpacked
+from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry, TimestampParser, read_entry
 from manage.history.log_line_splitting import check_encoding, read_lines, skip_line
 
@@ -35,15 +39,23 @@ def lines_between(path: Path, since: float, until: float, zone: tzinfo) -> Itera
     The text includes continuation lines. Raises OSError and Failure.
     """
     for each in with_rotated(path):
-        newest = each.stat().st_mtime
-        # No entry is newer than the file's modification time.
-        if newest >= since - DISORDER_S:
-            with open_unpacked(each, each.name) as file:
-                check_encoding(file, str(each))
-                clock = TimestampParser(zone, newest)
-                if not is_packed(each.name):
-                    file.seek(offset_before(file, clock, since - DISORDER_S))
-                yield from read_period(file, clock, since, until)
+        yield from lines_of_file(each, since, until, zone)
+
+
+def lines_of_file(path: Path, since: float, until: float, zone: tzinfo) -> Iterator[tuple[float, str]]:
+    """Yield (time, text) for the entries of a period in one file. Raises OSError and Failure."""
+    newest = path.stat().st_mtime
+    if newest < since - DISORDER_S:
+        return  # No entry is newer than the file's modification time.
+    with open_unpacked(path, path.name) as file:
+        try:
+            check_encoding(file, str(path))
+            clock = TimestampParser(zone, newest)
+            if not is_packed(path.name):
+                file.seek(offset_before(file, clock, since - DISORDER_S))
+            yield from read_period(file, clock, since, until)
+        except (EOFError, OSError, lzma.LZMAError, zlib.error) as error:
+            raise Failure(exit_codes.DATA_ERROR, f"cannot read the log {path}: {error}") from None
 
 
 def entries_between(path: Path, node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:

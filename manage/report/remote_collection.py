@@ -17,6 +17,7 @@ from manage.common.durations import human_duration
 from manage.common.tool_error import Failure
 from manage.history.log_locations import unpack
 from manage.report.report_options import ReportRequest
+from manage.report.secret_masking import RAW
 
 PROBLEMS = "problems.txt"
 """The file in which a node lists the items that it could not collect."""
@@ -107,7 +108,9 @@ def _unpack_node_archive(packed: Path, part: Path) -> list[str]:
 
 def _command(request: ReportRequest) -> list[str]:
     command = ["crm", "report", "--stream", "-f", f"@{request.since}", "-t", f"@{request.until}"]
-    for option, values in (("-p", request.patterns), ("-E", request.extra_logs), ("-l", (request.log,))):
+    # Older releases do not understand the suffix, so also send each pattern without it.
+    patterns = (*request.patterns, *(each.removesuffix(RAW) for each in request.patterns if each.endswith(RAW)))
+    for option, values in (("-p", patterns), ("-E", request.extra_logs), ("-l", (request.log,))):
         for value in values:
             command += [option, value] if value else []
     if not request.messages:

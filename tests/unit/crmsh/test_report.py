@@ -38,6 +38,8 @@ WITH_SECRET = TWO_NODES.replace('name="ip" value="192.0.2.10"', f'value="{SECRET
 def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A node with a past and secrets; the configuration that is in force."""
     monkeypatch.setenv("TZ", "UTC")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setattr("crmsh.invocation.preferences.SYSTEM_FILE", str(tmp_path / "crm.conf"))
     for name in ("config", "state", "run", "log"):
         (tmp_path / name).mkdir()
         monkeypatch.setenv(f"PACEKEEPER_{name.upper()}_DIR", str(tmp_path / name))
@@ -278,3 +280,63 @@ def test_crmsh_report_receives_masked_data_from_this_node(cib: Path, words: str,
 @pytest.mark.parametrize("words", ["__slave", "__slave FROM_TIME=inf", "__collector", "__collector []"])
 def test_a_collector_without_a_time_frame_is_refused(cib: Path, words: str) -> None:
     assert "is used internally by crmsh" in run(cib, f"report {words}").err
+
+
+def collect(cib: Path, options: str = "", *before: str) -> tuple[Path, str]:
+    ran = run(cib, *before, f"report -S -M -d {FRAME} {options} {cib.parent}/outage")
+    assert not ran.failed, ran.err
+    return cib.parent / "outage" / HERE, ran.err
+
+
+@pytest.mark.slow
+def test_traces_are_collected_without_secrets_or_other_files(cib: Path, tmp_path: Path) -> None:
+    directory = tmp_path / "traced/IPaddr2"
+    directory.mkdir(parents=True)
+    trace, other = directory / "vip.start.2026-03-01.10:00:05", directory / "shadow"
+    for path in (trace, other):
+        path.write_text(f"OCF_RESKEY_pin=stored'\\''apart\n+ login -x{SECRET} 'stored'\\''apart'\n")
+        os.utime(path, (BEGAN + 5, BEGAN + 5))
+    (directory / "vip.stop.2026-03-01.10:00:05").symlink_to(other)
+    (directory / "vip.stop.2026-09-01.10:00:05").touch()
+    part, warnings = collect(
+        cib, "", f"resource trace vip start {directory.parent}", "resource param vip set pin lrm://"
+    )
+    (copied,) = (path for path in (part / "traces").rglob("*") if path.is_file())
+    assert copied.name == trace.name
+    assert "+ login -x******" in copied.read_text()
+    assert not re.search(f"{SECRET}|stored|apart", copied.read_text())
+    assert "before you share" in warnings
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("suffix", ["xz", "gz", "bz2"])
+def test_damaged_rotated_log_does_not_hide_the_current_log(cib: Path, tmp_path: Path, suffix: str) -> None:
+    damaged = tmp_path / f"log/ha-log.1.{suffix}"
+    damaged.write_text("not an archive")
+    os.utime(damaged, (BEGAN, BEGAN))
+    part, warnings = collect(cib)
+    assert f"cannot read the log {damaged}" in warnings
+    assert "start failed" in (part / "ha-log.txt").read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_extra_file_without_timestamps_is_copied_whole(cib: Path, tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "notes").write_text(f"größe=1\npassword={SECRET}\n", encoding=encoding)
+    part, _ = collect(cib, f"-E {tmp_path}/notes")
+    assert (part / "notes.txt").read_text() == "größe=1\npassword=******\n"
+
+
+@pytest.mark.slow
+def test_raw_rule_masks_a_value_in_all_files(cib: Path, tmp_path: Path) -> None:
+    (tmp_path / "notes").write_text("connecting to bluebird\n")
+    settings = ("resource param vip set site bluebird", "resource meta vip set note at-bluebird")
+    part, _ = collect(cib, f"-E {tmp_path}/notes", *settings, "options set sanitize-rule pin|si.*:raw")
+    assert (part / "notes.txt").read_text() == "connecting to ******\n"
+    assert not any(b"bluebird" in path.read_bytes() for path in part.rglob("*") if path.is_file())
+    assert "sanitize_rule" in next(part.rglob("crm.conf")).read_text()
+
+
+def test_report_fails_if_no_node_sends_data(cib: Path, tmp_path: Path) -> None:
+    assert "no node sent any data" in run(cib, f"report -n .invalid {tmp_path}/outage").err
+    assert not (tmp_path / "outage.tar.bz2").exists()
