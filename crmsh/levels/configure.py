@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING
 
+from crmd.client import names_server
+from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.resource import LEVEL as RESOURCE
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
+from manage.cib_backend import BackendError, read_cib
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import in_document_order, select, text_of, xml_of
+from manage.configuration.working_copy import WorkingCopy
 from manage.language.keywords import is_object_word
 from manage.language.word_splitting import Word
 
@@ -72,11 +79,12 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     first = arguments[0].removeprefix("--output-as=") if arguments else ""
     form = first if first in ("xml", "json") else ""
     terms = arguments[1:] if form else arguments
-    chosen = select(session.copy, terms)
+    copy = _copy_to_show(session)
+    chosen = select(copy, terms)
     if session.preference("sort-elements") == "no" and not [t for t in terms if ":" not in t]:
-        chosen = as_loaded(in_document_order(session.copy, chosen))
+        chosen = as_loaded(in_document_order(copy, chosen))
     if form == "xml" and not session.json:
-        session.out(xml_of(session.copy, chosen))
+        session.out(xml_of(copy, chosen))
         return
     obscure = (*session.obscured, *(term.partition(":")[2] for term in terms if term.startswith("obscure:")))
     if session.json:
@@ -85,7 +93,19 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     if form == "json":
         session.out(as_json.json_of(chosen, obscure))
         return
-    session.out(text_of(session.copy, chosen, session.style, obscure))
+    session.out(text_of(copy, chosen, session.style, obscure))
+
+
+def _copy_to_show(session: ShellSession) -> WorkingCopy:
+    """Return the session's working copy, or the stored configuration if this node is stopped."""
+    try:
+        return session.copy
+    except BackendError as error:
+        path = NodeDirectories.from_environment().cib / "cib.xml"
+        if error.rc != exit_codes.DISCONNECT or names_server() or not os.access(path, os.R_OK):
+            raise
+    session.warning(f"cannot reach the cluster on this node: showing {path}, which may be out of date")
+    return WorkingCopy(read_cib(file_backend(str(path), user=session.preference("user") or None)))
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
@@ -219,7 +239,7 @@ LEVEL = Level(
         Command("validate-all", agent_commands.validate_resource, "validate-all RSC",
                 "validate a resource's parameters with its agent", aliases=("validate_all",), minimum=1, maximum=1,
                 arguments=("primitive",), example="validate-all vip"),
-        Command("rsctest", agent_commands.try_resources, "rsctest RSC… [NODE…]",
+        Command("rsctest", agent_commands.try_resources, "rsctest [--all] [--promote] RSC… [NODE…]",
                 "test whether stopped resources can run on nodes", minimum=1, arguments=("primitive", "primitive"),
                 repeat=True, example="rsctest db n1"),
         Command("graph", configure_queries.graph, "graph dot [FILE [svg|png|…]]",

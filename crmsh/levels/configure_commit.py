@@ -15,6 +15,7 @@ from manage.cib_backend import BackendError
 from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings, check_agent
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
+from manage.configuration.default_hints import default_hints
 from manage.configuration.precommit_checks import consequences, problems, stopped_by
 from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
@@ -36,7 +37,7 @@ class Problems(Struct, frozen=True):
 def warn_about_parameters(session: ShellSession, line: str) -> None:
     """Warn immediately about parameter problems in a primitive that was entered at the prompt."""
     # Check only this primitive, because the user may paste hundreds of lines.
-    element = session.copy.find(next((word.text for word in split_words(line)[1:2]), ""))
+    element = session.copy.find(next((word.text.removeprefix("id=") for word in split_words(line)[1:2]), ""))
     if element is not None and element.tag == "primitive":
         for report in check_agent(session.copy, element, session.backend.client() if session.backend.live else None):
             session.warning(report.sentence())
@@ -97,6 +98,9 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if errors and force:
         session.info("commit forced")
         session.failed = failed
+    if (session.backend.live or session.interactive) and session.preference("check-frequency") != "never":
+        for hint in default_hints(session.copy, verbose=session.interactive or session.err_stream.isatty()):
+            session.info(hint)
     agreed = _confirm_removed_resources(session, force)
     if session.interactive and not _accepts_plan(session, agreed):
         raise CommandError(f"not committed{'' if session.by_line else _PENDING}")

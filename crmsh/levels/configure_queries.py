@@ -24,7 +24,7 @@ from manage.configuration.predicted_actions import (
     prediction_of,
     scores_of,
 )
-from manage.configuration.properties import PROPERTY_DEFAULTS, property_value
+from manage.configuration.properties import PROPERTY_DEFAULTS, naming_notice, property_value
 from manage.text_diff import configuration_differences
 
 
@@ -81,6 +81,8 @@ def get_property(session: ShellSession, arguments: list[str]) -> None:
         value = property_value(session.copy, name)
         if value is None:
             raise CommandError(f"there is no property '{name}'{did_you_mean(name, list(PROPERTY_DEFAULTS))}")
+        if notice := naming_notice(session.copy, name):
+            session.info(notice)
         truth = value.lower() in ("true", "yes", "on", "1", "y")
         values[name] = shown = ("true" if truth else "false") if as_boolean else value
         session.report(Settings(values), shown)

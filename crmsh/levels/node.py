@@ -174,6 +174,8 @@ def ready(session: ShellSession, arguments: list[str]) -> None:
 
 def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
     def run(session: ShellSession, arguments: list[str]) -> None:
+        if len(arguments) == 3 and arguments[1] == "set" and arguments[2].find("=") > 0:
+            arguments = [*arguments[:2], *arguments[2].split("=", 1)]
         node, verb, name = arguments[:3]
         scope = "status" if lifetime == "reboot" else "nodes"
         if verb == "show":

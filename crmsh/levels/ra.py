@@ -8,9 +8,23 @@ from msgspec.structs import replace
 from crmsh.levels.agent_commands import examine_agent, validate_agent
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.json_documents import Names
-from manage.agents.metadata import agent_types, describe, for_device, providers_of, read_metadata, standards
+from manage.agents.metadata import (
+    agent_types,
+    describe,
+    for_device,
+    parse_metadata,
+    providers_of,
+    read_metadata,
+    standards,
+)
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.option_listing import CLUSTER_OPTION_LIST, DEVICE_OPTION_LIST, options_text, options_xml
 from manage.language.agent_names import find_agent, full_name
+
+_OPTION_LISTS = {
+    **dict.fromkeys(("cluster", "pacemaker-based", "pacemaker-controld", "pacemaker-schedulerd"), CLUSTER_OPTION_LIST),
+    "pacemaker-fenced": DEVICE_OPTION_LIST,
+}
 
 
 class AgentClasses(Struct, frozen=True):
@@ -36,7 +50,11 @@ def list_agents(session: ShellSession, arguments: list[str]) -> None:
 
 
 def info(session: ShellSession, arguments: list[str]) -> None:
-    """Print an agent's parameters and operations."""
+    """Print an agent's parameters and operations, or the cluster's options."""
+    if options := _OPTION_LISTS.get(arguments[0]):
+        document = parse_metadata("\n".join(options_xml(options).lines()).encode())
+        session.report(document, options_text(options, everything=True))
+        return
     try:
         agent = find_agent(arguments[0])
     except ValueError as error:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct, to_builtins
 
@@ -16,6 +16,7 @@ from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.generated_configuration import generated_configuration
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
+from ipc.lazy_import import on_demand
 from manage.common.option_parser import named_values
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
@@ -24,6 +25,11 @@ from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
 from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
+
+if TYPE_CHECKING:
+    from crmsh.levels import cluster_health
+else:
+    cluster_health = on_demand("crmsh.levels.cluster_health")
 
 _LONGEST_DIALOG = 5
 """The maximum number of attempts to answer one prompt."""
@@ -119,6 +125,9 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     """Run a wizard and commit its configuration atomically."""
     force = session.force or "force" in arguments
     name, *words = [word for word in arguments if word != "force"] or [""]
+    if name == "health":
+        cluster_health.health(session, words)
+        return
     wizard = find_wizard(name)
     given = _ask_for_missing(session, wizard, named_values(words))
     try:

@@ -8,11 +8,16 @@ import time
 
 from msgspec import Struct
 
+from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.json_documents import Names, Value
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
 from ipc.text.integer_parsing import is_number
+from manage.actions.edit_configuration import read_copy
+from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
+from manage.configuration.sections import RESOURCES
 from manage.history.history_session import HistoryBrowser
 from manage.history.log_locations import open_source
 from manage.history.time_formats import parse_time
@@ -38,6 +43,9 @@ class HistoryOverview(Struct, frozen=True):
     excluded: tuple[str, ...]
     """The patterns of the hidden log lines."""
     nodes: list[NodeHistory]
+    configured_nodes: list[str]
+    """All nodes in the source's configuration, including those whose files the source lacks."""
+    resources: list[str]
 
 
 def source(session: ShellSession, arguments: list[str]) -> None:
@@ -115,6 +123,9 @@ def info(session: ShellSession, arguments: list[str]) -> None:
         f"Source: {'the files of this node' if history.source.live else history.source.name}",
         f"Time frame: {history.frame_text}",
     ]
+    configured, resources = _configured_names(history)
+    if configured:
+        lines += [f"Nodes: {' '.join(configured)}", f"Resources: {' '.join(resources)}"]
     inputs, nodes = history.inputs(), []
     for node in history.chosen:
         own = [kept.name for kept in inputs if kept.node == node.name]
@@ -123,10 +134,23 @@ def info(session: ShellSession, arguments: list[str]) -> None:
         lines.append(f"Node {node.name}: {count}; log: {node.log or 'none'}")
     if history.excluded:
         lines.append(f"Excluded: {', '.join(history.excluded)}")
-    overview = HistoryOverview(history.source.name, history.since, history.until, history.excluded, nodes)
+    overview = HistoryOverview(
+        history.source.name, history.since, history.until, history.excluded, nodes, configured, resources
+    )
     session.report(overview, "\n".join(lines))
     if history.source.live:
         session.info("to include the other nodes, run 'crm report DEST', then 'crm history source DEST'")
+
+
+def _configured_names(history: HistoryBrowser) -> tuple[list[str], list[str]]:
+    """Return the nodes and resources in the source's first readable CIB."""
+    for path in (node.cib for node in history.source.nodes if node.cib):
+        try:
+            copy = read_copy(FileBackend(str(path)))
+        except (Failure, CibError):
+            continue
+        return sorted(copy.all_node_names()), copy.names(*RESOURCES)
+    return [], []
 
 
 def saved_session(session: ShellSession, arguments: list[str]) -> None:

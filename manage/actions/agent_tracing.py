@@ -10,6 +10,7 @@ from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError
 from manage.actions.resource_parameters import delete_parameter, find_resource, set_parameter
+from manage.configuration.dotted_attribute_paths import has_interval
 from manage.configuration.working_copy import WorkingCopy
 
 _ALWAYS = ("start", "stop")
@@ -69,7 +70,9 @@ def _chosen(operations: Element, name: str, interval: str) -> list[Element]:
     return [
         element
         for element in children(operations)
-        if element.tag == "op" and name in ("", element.get("name")) and interval in ("", element.get("interval"))
+        if element.tag == "op"
+        and name in ("", element.get("name"))
+        and (not interval or has_interval(element, interval))
     ]
 
 

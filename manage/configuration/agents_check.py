@@ -31,6 +31,7 @@ from manage.configuration.sections import configuration_in
 from manage.configuration.systemd_units_check import UnitsCheck
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.agent_names import agent_text
+from manage.language.typo_warnings import STANDARD_OPERATIONS
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
 """Fence device parameters that are meant for the cluster, not the agent."""
@@ -121,7 +122,30 @@ def _check_agent(
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
         reports += _short_timeouts(element, metadata) if timeouts else []
+    if standard == "ocf":
+        unknown = _unknown_operations(copy, element, source, metadata)
+        reports += as_warnings(unknown) if in_bundle else unknown  # The image may have another version of the agent.
     return [*reports, *_check_stop_timeout(copy, source, element, metadata)]
+
+
+def _unknown_operations(copy: WorkingCopy, element: Element, source: Element, metadata: AgentMetadata) -> list[Report]:
+    """Report operations that are neither standard nor in the agent's metadata. Committed ones are only warnings."""
+    known = {*STANDARD_OPERATIONS, "status", *(action.name for action in metadata.actions)}
+    reports = []
+    for holder in dict.fromkeys((element, source)):
+        for name in sorted(_operation_names(holder) - known):
+            action, _, role = name.partition("_")
+            is_role = action == "monitor" and role in ("Promoted", "Unpromoted", "Master", "Slave")
+            advice = f": write 'op monitor role={role}'" if is_role else did_you_mean(name, sorted(known))
+            text = f"the agent does not list the operation '{name}' in its metadata{advice}"
+            report = Report("agent.operation.unknown", "error", text, "primitive", element.get("id", ""))
+            old = find_by_id(configuration_in(copy.base), holder.get("id", ""))
+            reports += as_warnings([report]) if old is not None and name in _operation_names(old) else [report]
+    return reports
+
+
+def _operation_names(resource: Element) -> set[str]:
+    return {each.get("name", "") for each in resource.iter("op")}
 
 
 def as_warnings(reports: list[Report]) -> list[Report]:

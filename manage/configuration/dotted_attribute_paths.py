@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import Protocol
 
 from cib.tree.xml import Element, children, descendants
+from cib.values.scalars import interval_ms_or
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.sections import object_id
+from manage.language.object_types.resources import OPERATION_ATTRIBUTES
 
 
 class HasNames(Protocol):
@@ -24,30 +26,54 @@ def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
     element, words = _longest_id(copy, path)
     if element is None or not words:
         raise LanguageError("set", f"'{path}' is not ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME")
-    if len(words) == 1:
-        for child in children(element):
-            for pair in (child, *children(child)):
-                if pair.tag == "nvpair" and pair.get("name") == words[0]:
-                    return pair, "value"
-        if words[0] in element.attrib and words[0] not in ("id", "class", "provider", "type"):
-            return element, words[0]
-        for part in _bundle_settings(element):
-            if words[0] in part.attrib:
-                return part, words[0]
-    else:
-        for operation in descendants(element):
-            interval = words[1] if len(words) == 3 else operation.get("interval")
-            if operation.tag == "op" and operation.get("name") == words[0]:
-                if operation.get("interval") != interval:
-                    continue
-                if words[-1] in operation.attrib:
-                    return operation, words[-1]
-                for pair in descendants(operation):
-                    if pair.tag == "nvpair" and pair.get("name") == words[-1]:
-                        return pair, "value"
+    found = _own_values(element, ".".join(words)) or _operation_values(element, words)
+    if len(found) > 1:
+        text = f"'{path}' matches {len(found)} values: use 'crm configure edit {object_id(element)}'"
+        raise LanguageError("set", text)
+    if found:
+        return found[0]
     names = [e.get("name", "") for e in descendants(element) if e.tag == "nvpair"]
     names += [str(name) for part in _bundle_settings(element) for name in part.attrib]
     raise LanguageError("set", f"'{object_id(element)}' has no '{'.'.join(words)}'{did_you_mean(words[-1], names)}")
+
+
+def _own_values(element: Element, name: str) -> list[tuple[Element, str]]:
+    if pairs := _pairs(element, name):
+        return pairs
+    holders = [] if name in ("id", "class", "provider", "type") else [element, *_bundle_settings(element)]
+    return [(each, name) for each in holders if name in each.attrib]
+
+
+def _pairs(element: Element, name: str) -> list[tuple[Element, str]]:
+    inside = (pair for child in children(element) for pair in (child, *children(child)))
+    return [(pair, "value") for pair in inside if pair.tag == "nvpair" and pair.get("name") == name]
+
+
+def _operation_values(element: Element, words: list[str]) -> list[tuple[Element, str]]:
+    """Resolve `OPERATION[.INTERVAL].NAME`. A standard attribute of the operation does not have to exist yet."""
+    if len(words) not in (2, 3):
+        return []
+    operations = [each for each in element.iter("op") if each.get("name") == words[0]]
+    if len(words) == 3:
+        operations = [each for each in operations if has_interval(each, words[1])]
+    intervals, name = list(dict.fromkeys(each.get("interval", "0") for each in operations)), words[-1]
+    if len(intervals) > 1 and len(words) == 2:
+        raise LanguageError(
+            "set",
+            f"'{object_id(element)}' has {words[0]} operations with the intervals {', '.join(intervals)}: specify "
+            f"one, as in {object_id(element)}.{words[0]}.{intervals[0]}.{name}",
+        )
+    found: list[tuple[Element, str]] = []
+    for each in operations:
+        pairs = [] if name in each.attrib else _pairs(each, name)
+        found += pairs or ([(each, name)] if name in OPERATION_ATTRIBUTES else [])
+    return found
+
+
+def has_interval(operation: Element, interval: str) -> bool:
+    """Return whether an `op` element has an interval, in any spelling, such as 60, 60s or 1min."""
+    own = operation.get("interval", "0")
+    return own == interval or interval_ms_or(own, -1) == interval_ms_or(interval, -2)
 
 
 def _bundle_settings(element: Element) -> list[Element]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
+from cib.tree.xml import Element
 from manage.configuration.working_copy import WorkingCopy
 
 PROPERTY_DEFAULTS = {name: option.default for name, option in OPTION_BY_NAME.items() if not option.private}
@@ -16,6 +17,23 @@ def property_value(copy: WorkingCopy, name: str) -> str | None:
     If the property is not set, return its default, or None if the property is unknown.
     """
     option = OPTION_BY_NAME.get(name)
-    values = values_of(copy.root.iterchildren("crm_config"), "cluster_property_set", BOOTSTRAP_OPTIONS)
+    values = configured_properties(copy.root)
     names = (name,) if option is None else option.names
     return next((values[each] for each in names if each in values), PROPERTY_DEFAULTS.get(name))
+
+
+def configured_properties(configuration: Element) -> dict[str, str]:
+    """Return the cluster properties that are set without a rule."""
+    return values_of(configuration.iterchildren("crm_config"), "cluster_property_set", BOOTSTRAP_OPTIONS)
+
+
+def naming_notice(copy: WorkingCopy, name: str) -> str:
+    """Return which name provides a configured property's value if an older name is involved, otherwise ""."""
+    option, values = OPTION_BY_NAME.get(name), configured_properties(copy.root)
+    if option is None:
+        return ""
+    configured = [each for each in option.names if each in values]
+    older = [each for each in (name, *configured) if each != option.name]
+    if not configured or not older:
+        return ""
+    return f"{older[0]} is an older name of {option.name}; the cluster uses the value of {configured[0]}"

@@ -509,7 +509,7 @@ class WorkingCopy:
         self.confirmed_removals.add(old)
 
     def set_value(self, path: str, value: str) -> None:
-        """Change the existing value at the path `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`."""
+        """Set the value at the path `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`."""
         with self.atomic():
             target, attribute = find_value(self, path)
             self.document.set_attribute(target, attribute, value)

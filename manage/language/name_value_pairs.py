@@ -14,8 +14,6 @@ from manage.language.parsed_objects import Pair
 
 _FLAG = re.compile(r"[A-Za-z_][\w.\-]*$")
 _KEYWORDS = frozenset(word for words in KEYWORDS.values() for word in words)
-_NODE_HEALTH = "#health"
-"""The only allowed prefix with `#` for a node attribute name. Any other `#` starts a comment."""
 
 
 def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
@@ -35,7 +33,7 @@ def pair_error(keyword: str, pair: Pair, before: Pair | None) -> str:
     """
     if pair.reference:
         return ""
-    if pair.name.startswith("#") and not (keyword == "attributes" and pair.name.startswith(_NODE_HEALTH)):
+    if pair.name.startswith("#") and not (keyword == "attributes" and _FLAG.match(pair.name[1:])):
         return f"'{pair.name}' cannot be a name, because # starts a comment: a comment must be on its own line"
     if pair.value is not None:
         return ""

@@ -83,6 +83,8 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
 
 
 def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -> None:
+    if word.text.startswith("id=") and "ID" in parser.choices():
+        word = Word(word.text.removeprefix("id="), word.start, word.end, word.quoted)
     terminal = grammar_terminals.classify(word.text, following, parser.choices())
     if terminal is not None:
         try:

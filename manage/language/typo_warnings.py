@@ -10,9 +10,11 @@ from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import META_BY_NAME as known
 from cib.catalogue.resource_meta import RESOURCE_META
 from manage.language.parsed_objects import (
+    Alert,
     AttributeSet,
     ConfigurationObject,
     Container,
+    Node,
     Operations,
     Primitive,
     Properties,
@@ -24,8 +26,8 @@ _KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "
 _PLACEHOLDER = re.compile(r"<[^<>]*[^<>/]>$")
 """Matches a placeholder such as `<address>` that was copied from a manual."""
 
-_OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload",
-               "reload-agent", "validate-all", "meta-data")  # fmt: skip
+STANDARD_OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from",
+                       "reload", "reload-agent", "validate-all", "meta-data")  # fmt: skip
 
 
 def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
@@ -37,6 +39,14 @@ def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> l
         # Unknown cluster properties are reported by the commit check instead.
         unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
         return unknown + _check_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
+    if isinstance(thing, (Node, Alert)):
+        return [
+            f"'{pair.name}' is set as an attribute: if you meant a comment, put it on its own line"
+            for content in (thing.sets if isinstance(thing, Node) else thing.parts)
+            if isinstance(content, AttributeSet)
+            for pair in content.pairs
+            if pair.name.startswith("#") and not pair.name.startswith("#health")
+        ]
     sets: list[AttributeSet] = []
     warnings: list[str] = []
     if isinstance(thing, Container):
@@ -84,7 +94,7 @@ def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
     return [
         f"'{name}' in '{identifier}' is not a standard operation; did you mean '{close[0]}'?"
         for name in (operation.name for operation in operations.operations)
-        if name not in _OPERATIONS and (close := get_close_matches(name, _OPERATIONS, n=1, cutoff=0.75))
+        if name not in STANDARD_OPERATIONS and (close := get_close_matches(name, STANDARD_OPERATIONS, n=1, cutoff=0.75))
     ]
 
 
