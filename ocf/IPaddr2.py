@@ -1,21 +1,23 @@
 """IPaddr2 resource agent: adds and removes a virtual IP address through netlink, and announces it on the network.
 
-It accepts the parameters of the IPaddr2 agent in resource-agents, so existing configurations work unchanged. The
-monitor_link parameter is an addition.
+It accepts the parameters of the IPaddr2 agent in resource-agents, so existing configurations work unchanged.
 """
 
 import contextlib
 import errno
 import ipaddress
+import os
 import sys
 import time
+import zlib
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import arp
+from ocf.lib import arp, iproute
 from ocf.lib.machine_addresses import why_permanent
 from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
 from ocf.state_file import read_state, write_state
@@ -23,10 +25,17 @@ from ocf.state_file import read_state, write_state
 _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
 _DAD_LIMIT_S = 10
+_LINK_LIMIT_S = 5
 _FOREVER = 2**32 - 1
+_PROTOCOLS = {
+    "redirect": 1, "kernel": 2, "boot": 3, "static": 4, "ra": 9, "zebra": 11, "bird": 12, "dhcp": 16, "keepalived": 18,
+    "babel": 42, "bgp": 186, "isis": 187, "ospf": 188, "rip": 189, "eigrp": 192,
+}  # fmt: skip
+"""The routing protocols of linux/rtnetlink.h, by their names in ip-route(8)."""
 
 
 _NO_EFFECT = "Accepted for compatibility with existing configurations. This agent ignores the parameter."
+_NO_SHARING = "Accepted and ignored, because this agent does not share the traffic of one address between nodes."
 
 PARAMETERS = (
     Parameter(
@@ -46,7 +55,8 @@ PARAMETERS = (
     Parameter(
         "cidr_netmask",
         "CIDR netmask",
-        "The prefix length, or a dotted netmask for IPv4. Defaults to the prefix length of the route to the address.",
+        "The prefix length, or a dotted netmask for IPv4. Defaults to the prefix length of the directly connected\n"
+        "subnet that contains the address. Without such a subnet, the default is 32 (128 for IPv6).",
         default="",
         former="netmask",
     ),
@@ -63,11 +73,41 @@ PARAMETERS = (
         "A label to append to the interface name. The result must not exceed 15 characters.",
         default="",
     ),
-    Parameter("lvs_support", "Enable support for LVS DR", _NO_EFFECT, kind="boolean", default="false"),
-    Parameter("lvs_ipv6_addrlabel", "Enable adding IPv6 address label.", _NO_EFFECT, kind="boolean", default="false"),
-    Parameter("lvs_ipv6_addrlabel_value", "IPv6 address label value.", _NO_EFFECT, kind="integer", default="99"),
-    Parameter("mac", "Cluster IP MAC address", _NO_EFFECT, default=""),
-    Parameter("clusterip_hash", "Cluster IP hashing function", _NO_EFFECT, default="sourceip-sourceport"),
+    Parameter(
+        "proto",
+        "Routing protocol",
+        "Derive the interface and prefix length only from routes of this protocol, such as kernel, static or a number.",
+        default="",
+    ),
+    Parameter(
+        "lvs_support",
+        "Enable support for LVS DR",
+        "Not needed. A copy of the address on the loopback interface always stays in place.",
+        kind="boolean",
+        default="false",
+    ),
+    Parameter(
+        "lvs_ipv6_addrlabel",
+        "Add an IPv6 address label",
+        "Give an IPv6 address its own label (RFC 6724), so that outgoing connections prefer another source address.\n"
+        "The health checks of an LVS director need this.",
+        kind="boolean",
+        default="false",
+    ),
+    Parameter(
+        "lvs_ipv6_addrlabel_value",
+        "IPv6 address label",
+        "The label for lvs_ipv6_addrlabel. It must differ from the system's labels in 'ip addrlabel list'.",
+        kind="integer",
+        default="99",
+    ),
+    Parameter("mac", "Cluster IP MAC address", _NO_SHARING, default=""),
+    Parameter("clusterip_hash", "Cluster IP hashing function", _NO_SHARING, default="sourceip-sourceport"),
+    Parameter("clusterip_hash_seed", "Cluster IP hash seed", _NO_SHARING),
+    Parameter("clusterip_firewall", "Cluster IP firewall", _NO_SHARING),
+    Parameter("clusterip_table", "Cluster IP iptables table", _NO_SHARING),
+    Parameter("clusterip_chain", "Cluster IP iptables chain", _NO_SHARING),
+    Parameter("clusterip_mac_mangle", "Cluster IP ARP rewriting", _NO_SHARING),
     Parameter(
         "unique_clone_address",
         "Create a unique address for cloned instances",
@@ -144,12 +184,15 @@ PARAMETERS = (
         default="",
     ),
     Parameter(
-        "monitor_link",
+        "check_link_status",
         "Fail when the link is down",
-        "Make start and monitor fail if the interface has no carrier, for example because its cable is unplugged.",
+        "Make start and monitor fail if the interface has no carrier, for example because its cable is unplugged.\n"
+        "Also set the meta attribute failure-timeout, or the address stays stopped after all nodes have lost the link.",
         kind="boolean",
         default="false",
+        former="monitor_link",
     ),
+    Parameter("monitor_link", "Fail when the link is down", "Another name for check_link_status.", "boolean", "false"),
 )
 
 
@@ -166,6 +209,15 @@ class WantedAddress:
     label: str
     prefix: int | None
     version: int
+
+    @property
+    def is_link_local(self) -> bool:
+        """Whether the same IP on another interface is a different address (RFC 4007, RFC 3927)."""
+        return ipaddress.ip_address(self.ip).is_link_local
+
+    @property
+    def is_loopback(self) -> bool:
+        return ipaddress.ip_address(self.ip).is_loopback
 
 
 def _wanted(call: Call) -> WantedAddress:
@@ -234,8 +286,12 @@ def _prefix(text: str, most: int) -> int | None:
 
 
 def _validate(call: Call) -> None:
-    _wanted(call)
+    wanted = _wanted(call)
     _preferred_s(call)
+    _protocol(call)
+    _broadcast(call, wanted, wanted.prefix or 32)
+    if _has_address_label(call, wanted) and not 0 <= (label := call.number("lvs_ipv6_addrlabel_value")) < _FOREVER:
+        fail(Exit.NOT_CONFIGURED, f"parameter lvs_ipv6_addrlabel_value: {label} is not between 0 and {_FOREVER - 1}")
     shared = call.meta("clone_max") not in ("", "1") and not call.flag("unique_clone_address")
     if call.meta("globally_unique").lower() == "true" and shared:
         reason = "the instances of a globally unique clone cannot share one address"
@@ -252,28 +308,55 @@ def _preferred_s(call: Call) -> int | None:
     return int(text)
 
 
+def _protocol(call: Call) -> int | None:
+    text = call.text("proto")
+    if is_number(text) and int(text) < 256:
+        return int(text)
+    if text and text not in _PROTOCOLS:
+        fail(
+            Exit.NOT_CONFIGURED,
+            f"parameter proto: {text!r} is not a number below 256 or one of {', '.join(_PROTOCOLS)}",
+        )
+    return _PROTOCOLS.get(text)
+
+
 def _kernel(call: Call) -> Kernel:
     return Kernel(call.text("network_namespace"))
 
 
-def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
+def _present(call: Call, kernel: Kernel, wanted: WantedAddress) -> list[Address]:
     """Return the kernel's address entries that match the virtual IP.
 
-    If an interface is configured, search only there.
+    If an interface is configured, search only there and where this resource added the address. The two differ after the
+    interface was renamed or the nic parameter was changed.
     """
     found = kernel.addresses(wanted.ip)
     if not found or not wanted.nic:
-        return [each for each in found if each.index != LOOPBACK]
-    interface = kernel.interface(wanted.nic)
-    # Compare indexes, because an interface can have several names.
-    return [each for each in found if interface is not None and each.index == interface.index]
+        # LVS real servers also keep the address on the loopback interface, where other hosts do not see it.
+        indexes = {each.index for each in found if each.index != LOOPBACK or wanted.is_loopback}
+    else:
+        # Compare indexes, because an interface can have several names.
+        indexes = {interface.index} if (interface := kernel.interface(wanted.nic)) else set()
+    return [each for each in found if each.index in indexes or _is_recorded(_records(call, wanted).resource, each)]
 
 
-def _record(call: Call, wanted: WantedAddress) -> Path:
-    """Return the path of the state file in which the start action saves the virtual IP's interface index and prefix
-    length.
-    """
-    return call.state_directory / f"IPaddr2-{wanted.ip}@{Path(call.text('network_namespace')).name}.state"
+class _Records(NamedTuple):
+    """The state files in which a start saves the virtual IP's interface index and prefix length."""
+
+    address: Path
+    """Shared by all resources with this IP. It stays valid if a resource is renamed."""
+    resource: Path
+
+
+def _records(call: Call, wanted: WantedAddress) -> _Records:
+    stem = f"IPaddr2-{wanted.ip}@{Path(call.text('network_namespace')).name}"
+    # The checksum keeps the file name valid, whatever the resource and interface are called.
+    owner = zlib.crc32(os.fsencode(wanted.nic if wanted.is_link_local else call.instance))
+    return _Records(call.state_directory / f"{stem}.state", call.state_directory / f"{stem}.{owner:08x}.state")
+
+
+def _is_recorded(record: Path, address: Address) -> bool:
+    return read_state(record) == f"{address.index} {address.prefix}"
 
 
 def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
@@ -281,7 +364,7 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 
     Return an empty string if the address is the resource's virtual IP.
     """
-    if read_state(_record(call, wanted)) == f"{address.index} {address.prefix}":
+    if any(_is_recorded(record, address) for record in _records(call, wanted)):
         return ""
     if reason := why_permanent(address, use_files=not call.text("network_namespace")):
         return reason
@@ -301,64 +384,99 @@ def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address
 
 
 def _removable(call: Call, kernel: Kernel, wanted: WantedAddress) -> list[Address]:
-    return [each for each in _present(kernel, wanted) if not _why_foreign(call, wanted, each)]
+    return [each for each in _present(call, kernel, wanted) if not _why_foreign(call, wanted, each)]
 
 
-def _interface_and_prefix(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
+def _interface_and_prefix(
+    call: Call, kernel: Kernel, wanted: WantedAddress, present: list[Address]
+) -> tuple[KernelInterface, int]:
     """Return the interface and prefix length to use. Raise AgentError if no interface can be determined."""
-    interface = kernel.interface(wanted.nic) if wanted.nic else None
-    if interface is None and wanted.nic:
-        fail(Exit.GENERIC, f"there is no interface {wanted.nic} on this node")
+    name = wanted.nic or (present[0].interface if present else "lo" if wanted.is_loopback else "")
+    interface = kernel.interface(name) if name else None
+    if interface is None and name:
+        fail(Exit.GENERIC, f"there is no interface {name} on this node")
+    prefix = wanted.prefix or (8 if wanted.is_loopback and wanted.version == 4 else None)
     # Dumping the routes takes longer than the rest of the start, so do it only if a parameter is missing.
-    route = kernel.route_to(wanted.ip, interface) if interface is None or wanted.prefix is None else None
-    if interface is None:
-        interface = kernel.interface(route[0]) if route else None
+    if not (interface and prefix) and (
+        route := kernel.route_to(wanted.ip, interface, prefix=prefix, protocol=_protocol(call))
+    ):
+        interface, prefix = interface or kernel.interface(route.interface), prefix or route.subnet_prefix
+        if route.subnet_prefix is None:
+            sys.stderr.write(
+                f"{wanted.ip} is in no subnet of {route.interface}, so clients need a route to this node\n"
+            )
     if interface is None:
         fail(Exit.GENERIC, f"no route to {wanted.ip}. Specify the interface with the nic parameter")
-    prefix = wanted.prefix or (route[1] if route else 32 if wanted.version == 4 else 128)
-    return interface, prefix
+    return interface, prefix or (32 if wanted.version == 4 else 128)
 
 
 def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
     """Return the broadcast address: the configured one, or the address with its host bits set (+) or cleared (-)."""
     given = call.text("broadcast")
-    if wanted.version == 6 or (given in ("", "+") and prefix > 30):
+    if wanted.version == 6 or (given in ("", "+", "-") and prefix > 30) or (not given and wanted.is_loopback):
         return ""
     network = ipaddress.ip_network(f"{wanted.ip}/{prefix}", strict=False)
     if given in ("", "+"):
         return str(network.broadcast_address)
-    return str(network.network_address) if given == "-" else given
+    try:
+        return str(network.network_address if given == "-" else ipaddress.IPv4Address(given))
+    except ValueError:
+        fail(Exit.NOT_CONFIGURED, f"parameter broadcast: {given!r} is not an IPv4 address, '+' or '-'")
 
 
 def _start(call: Call) -> Exit:
     wanted = _wanted(call)
     with _kernel(call) as kernel:
-        interface, prefix = _interface_and_prefix(kernel, wanted)
+        present = _present(call, kernel, wanted)
+        _reject_permanent(call, wanted, present)
+        interface, prefix = _interface_and_prefix(call, kernel, wanted, present)
         if interface.up:
             _require_link(call, interface)
-        # LVS real servers also keep the address on the loopback interface, where other hosts do not see it.
-        elsewhere = [
-            each.interface for each in kernel.addresses(wanted.ip) if each.index not in (interface.index, LOOPBACK)
-        ]
-        if elsewhere:
+        rivals = (
+            [] if wanted.is_link_local else [each for each in kernel.addresses(wanted.ip) if each.index != LOOPBACK]
+        )
+        if elsewhere := [each.interface for each in (*present, *rivals) if each.index != interface.index]:
             fail(Exit.GENERIC, f"cannot add {wanted.ip} to {interface.name}: it is already on {elsewhere[0]}")
         station = arp.AddressBinding(interface.name, interface.index, interface.mac, wanted.ip)
-        present = _present(kernel, wanted)
-        _reject_permanent(call, wanted, present)
         if not present:
             _add(call, kernel, wanted, interface, prefix, station)
         if not interface.up:
-            kernel.set_up(interface)
+            _bring_up(call, kernel, interface)
         if wanted.version == 6 and not call.flag("nodad"):
-            _wait_for_duplicate_detection(kernel, wanted)
+            _wait_for_duplicate_detection(call, kernel, wanted)
     if interface.resolves:
         _announce(call, station)
     return Exit.OK
 
 
+def _bring_up(call: Call, kernel: Kernel, interface: KernelInterface) -> None:
+    """Bring an interface up. If the link is checked, allow time for its negotiation."""
+    kernel.set_up(interface)
+    deadline = time.monotonic() + min(_LINK_LIMIT_S, call.limit_s / 4)
+    while call.flag("check_link_status") and not interface.has_link and time.monotonic() < deadline:
+        time.sleep(0.02)
+        interface = kernel.interface(interface.name) or interface
+    _require_link(call, interface)
+
+
 def _require_link(call: Call, interface: KernelInterface) -> None:
-    if call.flag("monitor_link") and not interface.has_link:
+    # Never report "not running" here. After such a probe, the cluster would start the address on a second node.
+    if call.flag("check_link_status") and not interface.has_link:
         fail(Exit.GENERIC, f"{interface.name} has no link")
+
+
+def _has_address_label(call: Call, wanted: WantedAddress) -> bool:
+    return wanted.version == 6 and call.flag("lvs_ipv6_addrlabel")
+
+
+def _change_address_label(call: Call, wanted: WantedAddress, verb: str) -> None:
+    """Add or delete the IPv6 address label, if one is configured. A failure is only logged."""
+    if _has_address_label(call, wanted):
+        label = str(call.number("lvs_ipv6_addrlabel_value"))
+        try:
+            iproute.change("addrlabel", verb, "prefix", wanted.ip, "label", label, harmless=("File exists", "No such"))
+        except agent.AgentError as error:
+            sys.stderr.write(f"{error.reason}\n")
 
 
 def _add(
@@ -377,7 +495,9 @@ def _add(
         if holder is not None:
             fail(Exit.GENERIC, f"{wanted.ip} is in use by {holder} on {interface.name}")
     with contextlib.suppress(agent.AgentError):  # a full /run must not prevent a failover
-        write_state(_record(call, wanted), f"{interface.index} {prefix}")
+        for record in _records(call, wanted):
+            write_state(record, f"{interface.index} {prefix}")
+    _change_address_label(call, wanted, "add")
     kernel.add(
         interface,
         wanted.ip,
@@ -401,15 +521,20 @@ def _announce(call: Call, station: arp.AddressBinding) -> None:
     try:
         announcer = arp.ArpAnnouncer(station)
         announcer.announce()
-        announcer.repeat_in_background(count - 1, call.number("arp_interval"))
+        announcer.repeat_in_background(count - 1, call.number("arp_interval"), lambda: _is_held(station))
     except OSError as error:
         sys.stderr.write(f"cannot announce {station.ip} on the network: {error.strerror}\n")
 
 
-def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None:
+def _is_held(station: arp.AddressBinding) -> bool:
+    with Kernel() as kernel:  # the process has already entered the resource's network namespace
+        return any(each.index == station.index for each in kernel.addresses(station.ip))
+
+
+def _wait_for_duplicate_detection(call: Call, kernel: Kernel, wanted: WantedAddress) -> None:
     deadline = time.monotonic() + _DAD_LIMIT_S
     while time.monotonic() < deadline:
-        found = _present(kernel, wanted)
+        found = _present(call, kernel, wanted)
         if any(each.duplicate for each in found):
             for each in found:
                 kernel.remove(each)
@@ -425,11 +550,15 @@ def _stop(call: Call) -> Exit:
     with _kernel(call) as kernel:
         for address in _removable(call, kernel, wanted):
             kernel.remove(address)
-        left = _removable(call, kernel, wanted)
-    if left:
-        fail(Exit.GENERIC, f"cannot remove {wanted.ip}: it is still on {left[0].interface}")
-    with contextlib.suppress(OSError):
-        _record(call, wanted).unlink()
+        if left := _removable(call, kernel, wanted):
+            fail(Exit.GENERIC, f"cannot remove {wanted.ip}: it is still on {left[0].interface}")
+        others = kernel.addresses(wanted.ip)
+    for record in _records(call, wanted):
+        with contextlib.suppress(OSError, agent.AgentError):
+            if not any(_is_recorded(record, each) for each in others):
+                record.unlink()
+    if all(each.index == LOOPBACK for each in others):
+        _change_address_label(call, wanted, "del")
     if call.flag("flush_routes"):
         with contextlib.suppress(OSError):
             Path("/proc/sys/net/ipv4/route/flush").write_text("1", encoding="ascii")
@@ -439,12 +568,14 @@ def _stop(call: Call) -> Exit:
 def _monitor(call: Call) -> Exit:
     wanted = _wanted(call)
     with _kernel(call) as kernel:
-        found = _present(kernel, wanted)
+        found = _present(call, kernel, wanted)
         if not found:
             return Exit.NOT_RUNNING
         _reject_permanent(call, wanted, found)
-        interface = kernel.interface(found[0].interface)
-    if interface is None or not interface.up:
+        interface = kernel.interface(wanted.nic or found[0].interface)
+    if interface is None or interface.index != found[0].index:
+        fail(Exit.GENERIC, f"{wanted.ip} is on {found[0].interface}, which is not the configured interface")
+    if not interface.up:
         fail(Exit.GENERIC, f"{wanted.ip} is on {found[0].interface}, which is down")
     _require_link(call, interface)
     if found[0].duplicate:
@@ -452,7 +583,7 @@ def _monitor(call: Call) -> Exit:
     refresh = call.number("arp_count_refresh")
     if refresh > 0 and not call.is_probe and interface.resolves:
         station = arp.AddressBinding(interface.name, interface.index, interface.mac, wanted.ip)
-        arp.ArpAnnouncer(station).repeat_in_background(refresh, call.number("arp_interval"))
+        arp.ArpAnnouncer(station).repeat_in_background(refresh, call.number("arp_interval"), lambda: _is_held(station))
     return Exit.OK
 
 

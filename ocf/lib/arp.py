@@ -10,6 +10,7 @@ import select
 import socket
 import struct
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -77,8 +78,11 @@ class ArpAnnouncer:
             for data in gratuitous_frames(station.mac, station.ip):
                 self._socket.send(data)
 
-    def repeat_in_background(self, times: int, interval_ms: int) -> None:
-        """Repeat the announcement `times` times from a detached process."""
+    def repeat_in_background(self, times: int, interval_ms: int, is_held: Callable[[], bool]) -> None:
+        """Repeat the announcement `times` times from a detached process, for as long as `is_held` returns true.
+
+        An announcement after the address has moved would draw its traffic back to this node.
+        """
         if times <= 0 or os.fork():
             return
         try:
@@ -89,6 +93,8 @@ class ArpAnnouncer:
             for _ in range(times):
                 time.sleep(interval_ms / 1000)
                 with contextlib.suppress(OSError):
+                    if not is_held():
+                        break
                     self.announce()
         finally:
             os._exit(0)

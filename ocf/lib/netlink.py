@@ -50,6 +50,7 @@ _FOREVER = 2**32 - 1
 _NAME_BYTES = 15
 """The maximum length of an interface name. Only alternative names may be longer."""
 _MAIN_TABLE = 254
+_HOST_SCOPE = 254
 _UNICAST = 1
 _READ_BYTES = 256 * 1024
 _TIMEOUT_S = 10
@@ -101,6 +102,15 @@ class Address:
     """The address expires, as with DHCP and SLAAC, or the kernel generated it."""
     first: bool = False
     """The interface has no older address of the same family and scope."""
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """A route to an address."""
+
+    interface: str
+    subnet_prefix: int | None
+    """The prefix length of the directly connected subnet, or None for a default route or a route through a gateway."""
 
 
 class _Message(Protocol):
@@ -225,21 +235,38 @@ class Kernel:
                 return None
             raise KernelRefused(error.errno, f"{name}: {error.strerror}") from error
 
-    def route_to(self, ip: str, interface: KernelInterface | None = None) -> tuple[str, int] | None:
-        """Return the interface and prefix length of the most specific route to an address in the main routing table.
+    def route_to(
+        self,
+        ip: str,
+        interface: KernelInterface | None = None,
+        *,
+        prefix: int | None = None,
+        protocol: int | None = None,
+    ) -> Route | None:
+        """Return the route in the main table that best identifies the link on which an address belongs.
 
-        If only the default route matches, the subnet is unknown, and the prefix length is 32 (128 for IPv6).
+        Directly connected subnets come first, then routes that contain the whole subnet `ip/prefix`, then the longest
+        prefix, then the lowest metric. Routes on the loopback interface count only if `interface` selects it.
         """
         family = socket.AF_INET6 if ":" in ip else socket.AF_INET
         wanted = socket.inet_pton(family, ip)
-        best: tuple[int, int] | None = None
-        for prefix, index, network in self._routes(family):
-            if (interface is None or interface.index == index) and _covers(network, prefix, wanted):
-                best = max(best or (-1, 0), (prefix, index), key=lambda each: each[0])
+
+        def is_usable(route: _Message) -> bool:
+            index, destination = route.get_attr("RTA_OIF"), route.get_attr("RTA_DST")
+            return (
+                (index == interface.index if interface else index not in (None, LOOPBACK))
+                and protocol in (None, route["proto"])
+                and (not destination or _covers(socket.inet_pton(family, destination), route["dst_len"], wanted))
+            )
+
+        def rank(route: _Message) -> tuple[bool, bool, int, int]:
+            fits = _is_connected(route) and (prefix is None or route["dst_len"] <= prefix)
+            return _is_connected(route), fits, route["dst_len"], -(route.get_attr("RTA_PRIORITY") or 0)
+
+        best = max(filter(is_usable, self._routes(family)), key=rank, default=None)
         if best is None:
             return None
-        prefix, index = best
-        return self._name(index), prefix or (128 if family == socket.AF_INET6 else 32)
+        return Route(self._name(best.get_attr("RTA_OIF")), best["dst_len"] if _is_connected(best) else None)
 
     def add(
         self,
@@ -348,23 +375,23 @@ class Kernel:
             kind=(details.get_attr("IFLA_INFO_KIND") or "") if details is not None else "",
         )
 
-    def _routes(self, family: int) -> Iterator[tuple[int, int, bytes]]:
-        """Yield the prefix length, interface index and network of each unicast route in the main table."""
-        empty = bytes(16 if family == socket.AF_INET6 else 4)
+    def _routes(self, family: int) -> Iterator[_Message]:
+        """Yield the unicast routes of the main table."""
         question = rtmsg()
         question["family"] = family
         for route in self._kernel.request(_GET_ROUTE, _DUMP, question):
-            index = route.get_attr("RTA_OIF")
-            if index is None or route["type"] != _UNICAST or route.get_attr("RTA_TABLE") != _MAIN_TABLE:
-                continue
-            text = route.get_attr("RTA_DST")
-            network = socket.inet_pton(family, text) if text else empty
-            yield route["dst_len"], index, network
+            if route["type"] == _UNICAST and route.get_attr("RTA_TABLE") == _MAIN_TABLE:
+                yield route
+
+
+def _is_connected(route: _Message) -> bool:
+    return bool(route["dst_len"]) and not (route.get_attr("RTA_GATEWAY") or route.get_attr("RTA_VIA"))
 
 
 def _address_message(index: int, ip: str, prefix: int, attributes: list[tuple[str, object]]) -> _Message:
     message: _Message = ifaddrmsg()
     message["family"] = socket.AF_INET6 if ":" in ip else socket.AF_INET
+    message["scope"] = _HOST_SCOPE if ip.startswith("127.") else 0
     message["prefixlen"], message["index"], message["attrs"] = prefix, index, attributes
     return message
 

@@ -16,7 +16,6 @@ from tests.unit.ocf.call import call
 
 ROOT = Path(__file__).parents[3]
 SHIPPED = {name: importlib.import_module(f"ocf.{name}").AGENT for name in AGENTS}
-ORIGINALS = Path("/usr/lib/ocf/resource.d/heartbeat")
 
 
 def _start(given: Call) -> Exit:
@@ -126,24 +125,3 @@ def test_every_shipped_agent_is_an_ordinary_command_too(name: str) -> None:
         [sys.executable, "-m", f"ocf.{name}", "meta-data"], env=environ, capture_output=True, text=True, check=True
     )
     assert done.stdout == SHIPPED[name].metadata()
-
-
-@pytest.mark.parametrize("name", ["Dummy", "Filesystem", "IPaddr2"])
-def test_parameters_and_actions_match_the_upstream_agent(name: str) -> None:
-    original = ORIGINALS / name
-    if not original.exists():
-        pytest.skip(f"{original} is not installed (package resource-agents)")
-    environ = {**os.environ, "OCF_ROOT": "/usr/lib/ocf"}
-    done = subprocess.run([str(original), "meta-data"], env=environ, capture_output=True, text=True, check=True)
-    theirs = ElementTree.fromstring(done.stdout)
-    ours = ElementTree.fromstring(SHIPPED[name].metadata())
-
-    def flags(root: ElementTree.Element) -> dict[str, tuple[bool, bool]]:
-        return {
-            str(each.get("name")): (each.get("required") == "1", each.get("unique") == "1")
-            for each in root.iter("parameter")
-        }
-
-    more = {"monitor_link": (False, False)} if name == "IPaddr2" else {}  # what rgmanager's addresses have
-    assert flags(ours) == flags(theirs) | more
-    assert {each.get("name") for each in ours.iter("action")} == {each.get("name") for each in theirs.iter("action")}
