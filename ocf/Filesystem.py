@@ -6,6 +6,7 @@ It accepts the parameters of the Filesystem agent in resource-agents, so existin
 import errno
 import mmap
 import os
+import re
 import socket
 import stat
 import subprocess
@@ -14,6 +15,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from signal import Signals
 
 from ipc.text.integer_parsing import is_number
 from ocf import agent
@@ -23,12 +25,17 @@ from ocf.lib.block_devices import path_of
 from ocf.lib.mount_matching import WantedMount, is_surely_other
 from ocf.lib.mounts import Mount, mounted_at, mounted_below, read_mounts
 from ocf.lib.system_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
-from ocf.lib.unmounting import Deadlines, Unmounting, find_owned_mounts, last_line
+from ocf.lib.unmounting import Deadlines, Eviction, Unmounting, find_owned_mounts, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
 """Filesystem types without a journal. Other types recover automatically when they are mounted."""
-_SHARED = frozenset({"nfs", "nfs4", "cifs", "smbfs", "gfs2", "ocfs2", "glusterfs", "ceph", "lustre", "tmpfs"})
+_SHARED = frozenset({"nfs", "nfs4", "cifs", "smbfs", "gfs2", "ocfs2", "glusterfs", "ceph", "lustre", "tmpfs",
+                     "aznfs", "efs", "cvfs", "overlay", "overlayfs"})  # fmt: skip
 """Filesystem types that several nodes may mount at the same time."""
+_JOURNALLED = frozenset({"ext3", "ext4", "ext4dev", "xfs", "jfs", "reiserfs", "reiser4"})
+"""Filesystem types that replay their journal, and so write to the device, even for a read-only mount."""
+_MODIFIERS = frozenset({"move", "nomove", "xargs", "noxargs", "ps", "nops"})
+"""Words in force_unmount that select how the agent of resource-agents finds and signals processes."""
 _NO_DEVICE = frozenset({"tmpfs", "overlay", "proc", "sysfs", "none", ""})
 _FSCK_FAILED = 4
 """The lowest fsck(8) exit status that means uncorrected errors or a failure of fsck itself."""
@@ -86,8 +93,26 @@ PARAMETERS = (
         "Kill processes before unmount",
         "Whether a stop kills the processes that use the filesystem: true, false or safe. In this "
         "agent,\n'true' and 'safe' are equivalent, because its search for processes never blocks on a "
-        "hung filesystem.",
+        "hung filesystem.\nThe comma-separated modifiers [no]move, [no]xargs and [no]ps are accepted and ignored.",
         default="true",
+    ),
+    Parameter(
+        "term_signals",
+        "Signals that ask processes to exit",
+        "Space-separated names or numbers of the signals for the first half of the stop timeout.",
+        default="TERM",
+    ),
+    Parameter(
+        "kill_signals",
+        "Signals that force processes to exit",
+        "Space-separated names or numbers of the signals for the second half of the stop timeout.",
+        default="KILL",
+    ),
+    Parameter(
+        "signal_delay",
+        "Delay after signals",
+        "The maximum number of seconds to wait for signalled processes before the next attempt to unmount.",
+        default="1",
     ),
 )
 
@@ -199,17 +224,56 @@ def _validate(call: Call) -> None:
     if not call.text("directory").startswith("/"):
         fail(Exit.NOT_CONFIGURED, f"parameter directory: {call.text('directory')!r} is not an absolute path")
     _reject_system_directory(os.path.normpath(call.text("directory")))
-    for name, known in (("run_fsck", ("auto", "force", "no")), ("force_unmount", ("true", "false", "safe"))):
-        value = call.text(name)
-        if value not in known and name == "run_fsck":
-            fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is not one of {', '.join(known)}")
-        if name == "force_unmount" and value != "safe":
-            call.flag(name)
-    cloned = call.meta("clone_max") not in ("", "1")
+    if call.text("run_fsck") not in ("auto", "force", "no"):
+        fail(Exit.NOT_CONFIGURED, f"parameter run_fsck: {call.text('run_fsck')!r} is not one of auto, force, no")
+    _eviction(call)
     shareable = call.text("fstype") in _SHARED or _is_bind(call) or "ro" in _options(call)
-    if cloned and not shareable and not call.flag("force_clones"):
+    if _shares_device(call) and not shareable:
         text = f"{call.text('fstype')} on {call.text('device')} must not be mounted on several nodes at once"
         fail(Exit.NOT_CONFIGURED, f"{text}. Set force_clones=true only if each node has its own device")
+
+
+def _shares_device(call: Call) -> bool:
+    return call.meta("clone_max") not in ("", "1") and not call.flag("force_clones")
+
+
+def _reject_shared_journal(call: Call) -> None:
+    """Fail if this mount could replay a journal that other nodes use. The exit code affects only this node."""
+    replays = call.text("fstype") in _JOURNALLED and {"noload", "norecovery"}.isdisjoint(_options(call))
+    if replays and _shares_device(call) and not _is_bind(call):
+        fail(
+            Exit.ARGS,
+            f"a read-only clone of {call.text('fstype')} can still write to {call.text('device')}. "
+            "Add the mount option norecovery, or set force_clones=true if each node has its own device",
+        )
+
+
+def _eviction(call: Call) -> Eviction:
+    """Return how a stop treats the processes that use the filesystem. A stop replaces invalid values by defaults."""
+    term, kill = _signals(call, "term_signals", Signals.SIGTERM), _signals(call, "kill_signals", Signals.SIGKILL)
+    delay = re.fullmatch(r"([0-9]*\.)?[0-9]+", call.text("signal_delay").removesuffix("s") or "1")
+    if delay is None and not call.tolerant:
+        fail(Exit.NOT_CONFIGURED, f"parameter signal_delay: {call.text('signal_delay')!r} is not a number of seconds")
+    return Eviction(term, kill, float(delay[0]) if delay else 1.0) if _may_kill(call) else Eviction()
+
+
+def _may_kill(call: Call) -> bool:
+    words = [word for word in call.text("force_unmount").split(",") if word]
+    modes = [
+        call.boolean("force_unmount", word) if word != "safe" else True for word in words if word not in _MODIFIERS
+    ]
+    return modes[-1] if modes else bool(words)
+
+
+def _signals(call: Call, name: str, default: Signals) -> tuple[Signals, ...]:
+    found = []
+    for word in call.text(name).split():
+        try:
+            found.append(Signals(int(word)) if is_number(word) else Signals[f"SIG{word.upper().removeprefix('SIG')}"])
+        except (KeyError, ValueError):
+            if not call.tolerant:
+                fail(Exit.NOT_CONFIGURED, f"parameter {name}: {word!r} is not a signal such as TERM or 15")
+    return tuple(found or [default])
 
 
 def _cannot_have_started(call: Call) -> bool:
@@ -261,6 +325,7 @@ def _start(call: Call) -> Exit:
         return Exit.OK
     if hidden := mounted_below(mounts, directory):
         fail(Exit.GENERIC, f"mounting {directory} would hide {hidden[0].source} on {hidden[0].directory}")
+    _reject_shared_journal(call)
     _require_device(call)
     try:
         Path(directory).mkdir(parents=True, exist_ok=True)
@@ -317,8 +382,7 @@ def _stop(call: Call) -> Exit:
     time_s = _stop_timeout_s(call)
     time_s -= min(_RESERVE_S, time_s / 3)
     limits = Deadlines(kill=begun + time_s / 2, end=begun + time_s)
-    may_kill = call.text("force_unmount") == "safe" or call.flag("force_unmount")
-    Unmounting(claim, wanted, limits, may_kill=may_kill).run()
+    Unmounting(claim, wanted, limits, _eviction(call)).run()
     return Exit.OK
 
 

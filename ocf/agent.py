@@ -120,7 +120,11 @@ class Call:
 
     def flag(self, name: str) -> bool:
         """Return a parameter as a boolean, accepting the OCF spellings. Raise AgentError if the value is invalid."""
-        value = self.text(name).lower()
+        return self.boolean(name, self.text(name))
+
+    def boolean(self, name: str, text: str) -> bool:
+        """Like `flag`, but interpret `text`, which is a part of the parameter's value."""
+        value = text.lower()
         default = self._parameters[name].default if self.tolerant else None
         for each in (value, default or value):
             if each in ("yes", "true", "1", "on", "y"):

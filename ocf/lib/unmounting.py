@@ -61,6 +61,15 @@ class Deadlines:
     end: float
 
 
+@dataclass(frozen=True, slots=True)
+class Eviction:
+    """The signals for processes that keep a filesystem busy, before and after `Deadlines.kill`."""
+
+    term: tuple[signal.Signals, ...] = ()
+    kill: tuple[signal.Signals, ...] = ()
+    delay_s: float = _ROUND_S
+
+
 def find_owned_mounts(directory: str, wanted: WantedMount, part: str | None) -> OwnedMounts | None:
     """Return the mounts that a stop must remove, or None if there are none.
 
@@ -112,11 +121,11 @@ class Unmounting:
     It tracks which processes have been signalled and which file servers are unresponsive.
     """
 
-    def __init__(self, claim: OwnedMounts, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
+    def __init__(self, claim: OwnedMounts, wanted: WantedMount, limits: Deadlines, eviction: Eviction) -> None:
         self._claim = claim
         self._wanted = wanted
         self._limits = limits
-        self._may_kill = may_kill
+        self._eviction = eviction
         self._signalled: set[int] = set()
         self._dead: dict[tuple[int, int], bool] = {}
         self._stuck: set[str] = set()
@@ -132,8 +141,7 @@ class Unmounting:
             users = users_of(busy)
             if time.monotonic() >= self._limits.end:
                 fail(Exit.GENERIC, reason + self._in_use_by(busy, users))
-            if self._may_kill:
-                self._signal_users(users)
+            self._signal_users(users)
             self._wait(users)
 
     def _attempt(self) -> str:
@@ -255,23 +263,25 @@ class Unmounting:
     def _signal_users(self, users: list[int]) -> None:
         """Signal the processes that keep the filesystem busy.
 
-        Each process gets one SIGTERM. After half of the stop timeout, SIGKILL is sent instead. Children that a process
-        starts after receiving SIGTERM are part of its shutdown, so they get no SIGTERM.
+        Each process is asked once to exit. After half of the stop timeout, it is killed. Children that a process starts
+        after the request are part of its shutdown, so they are not asked.
         """
         if time.monotonic() >= self._limits.kill:
-            number, chosen = signal.SIGKILL, users
+            numbers, chosen = self._eviction.kill, users
         else:
-            number = signal.SIGTERM
+            numbers = self._eviction.term
             chosen = [pid for pid in users if pid not in self._signalled and parent_of(pid) not in self._signalled]
             self._signalled.update(users)
-        if chosen:
+        for number in numbers if chosen else ():
             names = ", ".join(describe(pid) for pid in chosen)
             sys.stderr.write(f"sending {number.name} to processes that use {self._claim.directory}: {names}\n")
             signal_all(chosen, number)
 
     def _wait(self, users: list[int]) -> None:
-        """Wait up to a second for the processes to exit."""
-        deadline = min(time.monotonic() + _ROUND_S, self._limits.end)
+        """Wait for the processes to exit, but never beyond the next deadline."""
+        now = time.monotonic()
+        delay_s = max(self._eviction.delay_s, _POLL_S) if users else _ROUND_S
+        deadline = min(now + delay_s, self._limits.kill if now < self._limits.kill else self._limits.end)
         while time.monotonic() < deadline:
             time.sleep(_POLL_S)
             if users and not any(is_alive(pid) for pid in users):
