@@ -15,6 +15,7 @@ from pathlib import Path
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib.cluster_tools import tool_output
+from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.run_program import SYSTEM_PATH, run
 from ocf.processes import Process
 
@@ -73,8 +74,7 @@ def _start(call: Call) -> Exit:
     if not _daemons(call):
         _refuse_orphans()
         if shutil.which(call.text("daemon"), path=SYSTEM_PATH) is None:
-            packages = "Debian: dlm-controld; RHEL: dlm; SUSE: libdlm"
-            fail(Exit.NOT_INSTALLED, f"{call.text('daemon')} is not installed ({packages})")
+            fail_not_installed(f"{call.text('daemon')} is not installed", "dlm-controld")
         if not _is_control_daemon(call.text("daemon")):
             fail(Exit.NOT_CONFIGURED, f"parameter daemon: {call.text('daemon')} is not dlm_controld")
         _require_fencing(call)
@@ -90,7 +90,7 @@ def _start(call: Call) -> Exit:
 
 
 def _require_fencing(call: Call) -> None:
-    if call.flag("allow_stonith_disabled"):
+    if call.flag("allow_fencing_disabled"):
         return
     for name in ("fencing-enabled", "stonith-enabled"):
         if value := tool_output("crm_attribute", "--type=crm_config", f"--name={name}", "--query", "--quiet"):
@@ -148,11 +148,19 @@ AGENT = Agent(
             "daemon", "Daemon executable", "Name or path of the dlm_controld executable.", default="dlm_controld"
         ),
         Parameter(
-            "allow_stonith_disabled",
+            "allow_fencing_disabled",
             "Start without fencing",
             "Start even if fencing is disabled. The locks of a lost node are then never released.",
             kind="boolean",
             default="false",
+            former="allow_stonith_disabled",
+        ),
+        Parameter(
+            "allow_stonith_disabled",
+            "Start without fencing",
+            "The former name of allow_fencing_disabled.",
+            "boolean",
+            "false",
         ),
     ),
     actions=(

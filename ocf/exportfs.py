@@ -18,6 +18,7 @@ from typing import NamedTuple
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.mounts import unescape
 from ocf.lib.system_config_files import rows
 from ocf.state_file import read_state, write_state
@@ -163,7 +164,7 @@ def _exportfs(*arguments: str) -> str:
             [_PROGRAM, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
         )
     except FileNotFoundError:
-        fail(Exit.NOT_INSTALLED, f"{_PROGRAM} is not installed (Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils)")
+        fail_not_installed(f"{_PROGRAM} is not installed", "nfs-kernel-server")
     lines = [line for line in done.stderr.splitlines() if line.strip() and "No file systems exported" not in line]
     return lines[-1] if lines else f"exit code {done.returncode}" if done.returncode else ""
 

@@ -14,13 +14,14 @@ from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import call_timeouts
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
-from ocf.state_file import read_state, write_state
+from ocf.state_file import head_of, read_state, write_state
 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
 """How long a start waits for keepalived to exit. The checker writes its pid before it reads its configuration."""
 _POLL_S = 0.05
 _PIDS = {"--pid": "pid", "--checkers_pid": "checker.pid", "--vrrp_pid": "vrrp.pid", "--bfd_pid": "bfd.pid"}
+_OPTIONAL = ("--vrrp_pid", "--bfd_pid")
 
 
 def _file(call: Call, ending: str) -> Path:
@@ -61,16 +62,23 @@ def _start(call: Call) -> Exit:
     program = _program(call)
     _stop(call)
     call.state_directory.mkdir(parents=True, exist_ok=True)
-    pid_files = [f"{option}={_file(call, ending)}" for option, ending in _PIDS.items()]
-    child = subprocess.Popen(
-        [program, "--check", "--dont-fork", "--dont-respawn", f"--use-file={call.text('config')}", *pid_files],
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,
-        cwd="/",
-        env={"PATH": SYSTEM_PATH},
-        start_new_session=True,
-    )
+    # The options for VRRP and BFD exist only if keepalived was built with those features.
+    usage = call_timeouts.run([program, "--help"], call.limit_s / 4).output
+    pid_files = [
+        f"{option}={_file(call, ending)}"
+        for option, ending in _PIDS.items()
+        if option not in _OPTIONAL or option in usage
+    ]
+    with _file(call, "errors").open("wb") as errors:
+        child = subprocess.Popen(
+            [program, "--check", "--dont-fork", "--dont-respawn", f"--use-file={call.text('config')}", *pid_files],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=errors,
+            cwd="/",
+            env={"PATH": SYSTEM_PATH},
+            start_new_session=True,
+        )
     parent = processes.process(child.pid)
     if parent is not None:
         write_state(_file(call, "state"), processes.text_of(parent))
@@ -83,9 +91,15 @@ def _start(call: Call) -> Exit:
 
 def _fail_startup(call: Call, program: str, code: int) -> None:
     """Raise AgentError with the reason why keepalived exited during startup."""
-    if not _KERNELS_TABLE.exists():
-        fail(Exit.NOT_INSTALLED, "the kernel does not support IPVS: cannot load the ip_vs module")
-    said = call_timeouts.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
+    said = (head_of(_file(call, "errors")) or "").strip()
+    if not said or said.startswith("modprobe:"):
+        with contextlib.suppress(FileNotFoundError):  # keepalived may have exited before it loaded the module
+            call_timeouts.run(["modprobe", "ip_vs"], call.limit_s / 4)
+        if not _KERNELS_TABLE.exists():
+            fail(Exit.NOT_INSTALLED, "the kernel does not support IPVS: cannot load the ip_vs module")
+        said = call_timeouts.run(
+            [program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4
+        ).output
     fail(
         Exit.GENERIC,
         f"keepalived exited immediately with code {code}: {said.strip().partition(chr(10))[0] or 'see its log'}",
@@ -98,7 +112,7 @@ def _stop(call: Call) -> Exit:
         both = [noted, *filter(None, [_checker(call, noted)])]
         if left := processes.end(both, [(SIGTERM, call.limit_s / 2), (SIGKILL, call.limit_s / 4)]):
             fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
-    for ending in (*_PIDS.values(), "state"):
+    for ending in (*_PIDS.values(), "errors", "state"):
         _file(call, ending).unlink(missing_ok=True)
     return Exit.OK
 

@@ -10,11 +10,13 @@ from the host name.
 import os
 import shutil
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import nfs_lock_recovery
+from ocf.lib import nfs_lock_recovery, selinux
+from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.mounts import mounted_at, read_mounts
 from ocf.lib.nfs_lock_recovery import STATE
 from ocf.lib.run_program import run
@@ -25,6 +27,9 @@ _SERVER, _MOUNTD, _STATD, _TRACKING = "nfs-server.service", "nfs-mountd.service"
 _UNITS = (_SERVER, _MOUNTD, _STATD, _TRACKING, "nfs-idmapd.service", "var-lib-nfs-rpc_pipefs.mount")
 """The systemd units that keep files open in the NFS state directory."""
 _NEEDED = ("rpcbind.service", "rpcbind.socket", "run-rpc_pipefs.mount")
+_STATE_ENTRIES = ("sm", "sm.bak", "statd", "state", "notify", "nfsdcld", "nfsdcltrack", "v4recovery", "etab", "rmtab",
+                  ".etab.lock", ".rmtab.lock")  # fmt: skip
+"""The files and directories that the NFS daemons write in their state directory."""
 _RUNTIME = Path("/run/systemd/system")
 _THREADS = Path("/proc/fs/nfsd/threads")
 _ORDER = "[Unit]\nBefore=heartbeat.service pacekeeper-remoted.service\n"
@@ -51,7 +56,7 @@ def _is_installed() -> bool:
 
 def _check_node(_: Call) -> Exit:
     if not _is_installed():
-        fail(Exit.NOT_INSTALLED, "systemd and rpc.nfsd are required (Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils)")
+        fail_not_installed("systemd and rpc.nfsd are required", "nfs-kernel-server")
     return Exit.OK
 
 
@@ -146,7 +151,17 @@ def _bind(shared: Path) -> None:
         (shared / "etab").write_bytes(b"")  # the exportfs resources recreate the exports
     except OSError as error:
         fail(Exit.GENERIC, f"parameter nfs_shared_infodir: {error.filename}: {error.strerror}")
+    selinux.copy_label(nfs_lock_recovery.statd_directory(), _state_files(shared))
     run(["mount", "--bind", str(shared), str(STATE)], f"cannot bind-mount {shared} on {STATE}")
+
+
+def _state_files(shared: Path) -> Iterator[Path]:
+    """Yield the shared directory and the NFS state in it, but not the exported data that it may also contain."""
+    yield shared.resolve()
+    for entry in (shared / name for name in _STATE_ENTRIES):
+        yield entry
+        if not entry.is_symlink():
+            yield from entry.rglob("*")
 
 
 def _drop_in(unit: str) -> Path:

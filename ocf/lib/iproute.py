@@ -4,6 +4,7 @@ import os
 import subprocess
 
 from ocf.agent import Exit, fail
+from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.run_program import SYSTEM_PATH
 
 
@@ -20,7 +21,7 @@ def ip(*words: str) -> "subprocess.CompletedProcess[str]":
             check=False,
         )
     except FileNotFoundError:
-        fail(Exit.NOT_INSTALLED, "the program ip is not installed (Debian, SUSE: iproute2; Fedora, RHEL: iproute)")
+        fail_not_installed("the program ip is not installed", "iproute2")
 
 
 def change(*words: str, harmless: tuple[str, ...] = ()) -> bool:

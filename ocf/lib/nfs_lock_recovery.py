@@ -14,6 +14,7 @@ from signal import SIGKILL, SIGTERM
 
 from ocf import processes
 from ocf.agent import Call, Exit, fail
+from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.run_program import run
 
 STATE = Path("/var/lib/nfs")
@@ -83,8 +84,7 @@ def owner() -> os.stat_result:
     try:
         return (statd_directory() / _HOLDING).stat()
     except FileNotFoundError:
-        packages = "Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils"
-        fail(Exit.NOT_INSTALLED, f"{statd_directory() / _HOLDING} does not exist. Install NFS ({packages})")
+        fail_not_installed(f"{statd_directory() / _HOLDING} does not exist", "nfs-kernel-server")
 
 
 def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:

@@ -37,6 +37,13 @@ def test_start_requires_fencing(daemon, monkeypatch) -> None:
     assert (said.code, "stonith-enabled is false" in said.errors) == (Exit.NOT_CONFIGURED, True)
 
 
+@pytest.mark.parametrize("name", ["allow_fencing_disabled", "allow_stonith_disabled"])
+def test_both_parameter_names_allow_a_start_without_fencing(daemon, monkeypatch, name: str) -> None:
+    monkeypatch.setattr(controld, "tool_output", lambda *_: "false")
+    monkeypatch.setattr(controld, "_prepare_kernel", lambda: controld.fail(Exit.GENERIC, "reached the kernel"))
+    assert "reached the kernel" in call(controld.AGENT, "start", daemon | {name: "true"}).errors
+
+
 @pytest.mark.usefixtures("daemon")
 def test_errors_name_their_cause() -> None:
     assert call(controld.AGENT, "start", {"daemon": "no-such-controld"}).code == Exit.NOT_INSTALLED
