@@ -1,6 +1,7 @@
 """Resource agent for a virtual MAC address that fails over with a service, as in VRRP (RFC 5798, 7.3)."""
 
 import contextlib
+import hashlib
 import ipaddress
 import re
 import sys
@@ -8,7 +9,7 @@ from pathlib import Path
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import iproute
+from ocf.lib import iproute, selinux
 from ocf.lib.netlink import Kernel, KernelInterface
 from ocf.lib.virtual_mac_probe import MacProbeResult, Neighbour, probe_mac
 from ocf.state_file import read_state, write_state
@@ -19,6 +20,8 @@ _NEIGHBOURS_MAX = 16
 _PROBE_TIMEOUT_S = 5.0
 _MACVLAN_SETTINGS = {"arp_ignore": "1", "accept_local": "1", "rp_filter": "2"}
 """Sysctls for the macvlan interface. Replies use the parent's route, so strict rp_filter would drop requests."""
+_VRRP_IPV4, _VRRP_IPV6 = "00:00:5e:00:01:", "00:00:5e:00:02:"
+_DROP_INS = Path("/run/sysctl.d")
 _PARENT_SETTINGS = {"arp_ignore": "1", "arp_announce": "2"}
 """Sysctls that stop the parent interface from using its own MAC address in ARP packets for the virtual IPs."""
 
@@ -90,16 +93,72 @@ def _start(call: Call) -> Exit:
     below = _interface(nic)
     if below is None:
         fail(Exit.GENERIC, f"there is no interface {nic} on this node")
+    if _interface(name) is None:
+        _write_drop_in(call)
     if _ours(call) is None:
         iproute.change("link", "add", "link", nic, "name", name, "address", _mac(call), "type", "macvlan")
     iproute.ip("link", "set", "dev", name, "addrgenmode", "none")  # fails harmlessly if IPv6 is disabled
-    for setting, value in _MACVLAN_SETTINGS.items():
-        _setting(name, setting).write_text(value, encoding="ascii")
+    _configure_macvlan(call)
     _configure_parent(call)
     iproute.change("link", "set", "dev", name, "up")
+    _add_link_local_address(call)
     if call.flag("check"):
         _check(call, below)
     return Exit.OK
+
+
+def _macvlan_settings(call: Call) -> dict[str, str]:
+    """Return the sysctls of the macvlan interface, by their paths below /proc/sys."""
+    name = call.text("name")
+    settings = {f"net/ipv4/conf/{name}/{key}": value for key, value in _MACVLAN_SETTINGS.items()}
+    # Router advertisements would add addresses that are derived from the virtual MAC address (RFC 5798, 7.4).
+    settings[f"net/ipv6/conf/{name}/autoconf"] = "0"
+    if _mac(call).startswith(_VRRP_IPV6):
+        settings[f"net/ipv6/conf/{name}/disable_ipv6"] = "0"
+    return settings
+
+
+def _configure_macvlan(call: Call) -> None:
+    for key, value in _macvlan_settings(call).items():
+        if read_state(Path("/proc/sys", key)) not in (None, f"{value}\n"):
+            Path("/proc/sys", key).write_text(value, encoding="ascii")
+
+
+def _drop_in(call: Call) -> Path | None:
+    """Return the interface's sysctl.d(5) file, or None if that format cannot express the interface's name."""
+    name = call.text("name")
+    return _DROP_INS / f"99-vmac-{name}.conf" if re.fullmatch(r"[\w.-]{1,15}", name) else None
+
+
+def _write_drop_in(call: Call) -> None:
+    """Exempt the interface from patterns such as `net.ipv4.conf.*.rp_filter` in the system's sysctl files.
+
+    udev applies those files to each new interface, possibly after the start has completed.
+    """
+    if path := _drop_in(call):
+        created = [path] if _DROP_INS.exists() else [_DROP_INS, path]
+        with contextlib.suppress(agent.AgentError):  # the monitor also restores the settings
+            write_state(path, "".join(f"-{key} = {value}\n" for key, value in _macvlan_settings(call).items()))
+        selinux.copy_label(Path("/etc/sysctl.d"), created)
+
+
+def _add_link_local_address(call: Call) -> None:
+    """Give the interface a link-local address if it uses IPv6. Linux needs one to find neighbours when it forwards.
+
+    The address differs between nodes. It is deprecated, so that a link-local virtual IP remains the preferred source.
+    """
+    name = call.text("name")
+    if read_state(Path(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6")) != "0\n":
+        return
+    rows = [line.split() for line in (read_state(Path("/proc/net/if_inet6")) or "").splitlines()]
+    addresses = [row[0] for row in rows if row[-1] == name]
+    if any(each.startswith("fe80") for each in addresses) or (not addresses and _mac(call).startswith(_VRRP_IPV4)):
+        return
+    with Kernel() as kernel:
+        own, below = kernel.interface(name), kernel.interface(call.text("nic"))
+        if own and below:
+            ip = ipaddress.IPv6Address("fe80::") + int.from_bytes(hashlib.sha256(below.mac + own.mac).digest()[:8])
+            kernel.add(own, str(ip), 64, broadcast="", label="", nodad=True, noprefixroute=False, preferred_s=0)
 
 
 def _configure_parent(call: Call) -> None:
@@ -132,6 +191,9 @@ def _check(call: Call, below: KernelInterface) -> None:
 def _stop(call: Call) -> Exit:
     if _ours(call) is not None:
         iproute.change("link", "delete", "dev", call.text("name"), "type", "macvlan")
+    if (drop_in := _drop_in(call)) and _interface(call.text("name")) is None:
+        with contextlib.suppress(OSError):
+            drop_in.unlink()
     changed = read_state(_parent_settings_file(call)) if _NAME.fullmatch(call.text("nic")) else None
     if changed is not None and f"@{call.text('nic')}:" not in iproute.ip("link", "show", "type", "macvlan").stdout:
         for name in changed.split():
@@ -148,6 +210,8 @@ def _monitor(call: Call) -> Exit:
     if not found.up:
         fail(Exit.GENERIC, f"{found.name} is down")
     if not call.is_probe:
+        _configure_macvlan(call)
+        _add_link_local_address(call)
         _configure_parent(call)  # another resource's stop may have reset the settings during this one's start
     return Exit.OK
 
