@@ -8,14 +8,21 @@ code is in `ocf.lib`.
 """
 
 PROVIDERS = {
+    "ClusterMon": "pacemaker",
     "Dummy": "heartbeat",
     "Filesystem": "heartbeat",
+    "HealthCPU": "pacemaker",
+    "HealthIOWait": "pacemaker",
+    "HealthSMART": "pacemaker",
     "IPaddr2": "heartbeat",
     "Stateful": "heartbeat",
+    "SysInfo": "pacemaker",
     "anything": "heartbeat",
     "apache": "heartbeat",
+    "attribute": "pacemaker",
     "controld": "pacemaker",
     "exportfs": "heartbeat",
+    "ifspeed": "pacemaker",
     "ipvs": "heartbeat",
     "nfsnotify": "heartbeat",
     "nfsserver": "heartbeat",

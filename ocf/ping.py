@@ -4,7 +4,6 @@ It accepts the parameters of Pacemaker's ping agent, so existing configurations 
 """
 
 import contextlib
-import math
 import re
 import socket
 import sys
@@ -14,15 +13,10 @@ from collections.abc import Sequence
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import icmp
-from ocf.lib.cluster_tools import call_tool
+from ocf.lib import icmp, node_attributes
+from ocf.lib.durations import seconds
 from ocf.lib.icmp import Target
-from ocf.state_file import Marker
 
-_TOOL = "attrd_updater"
-_UNITS_S = {"us": 1e-6, "ms": 1e-3, "msec": 1e-3, "": 1.0, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0,
-            "hr": 3600.0}  # fmt: skip
-_ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
 _SOURCE_OPTION = re.compile(r"(?:^|\s)-[IS]\s*(\S+)")
 _ATTEMPTS_MAX = 100
 _TIMEOUT_S = 2.0
@@ -63,19 +57,6 @@ def _addresses(host: str, flags: int) -> list[Target]:
 # Agent actions
 
 
-def _seconds(call: Call, name: str) -> float:
-    """Return a duration parameter in seconds. The unit is optional. Raise AgentError if the value is invalid."""
-    text = call.text(name).strip()
-    number = text.rstrip("abcdefghijklmnopqrstuvwxyz")
-    try:
-        value = float(number) * _UNITS_S[text[len(number) :]]
-    except (ValueError, KeyError):
-        value = -1.0
-    if not 0 <= value < math.inf:
-        fail(Exit.NOT_CONFIGURED, f"parameter {name}: {text!r} is not a duration such as 5s or 500ms")
-    return value
-
-
 def _hosts(call: Call) -> list[str]:
     return list(dict.fromkeys(call.text("host_list").split()))
 
@@ -89,18 +70,17 @@ def _source(call: Call) -> str:
 def _validate(call: Call) -> None:
     if not _hosts(call):
         fail(Exit.NOT_CONFIGURED, "parameter host_list: at least one host is required")
-    if not _ATTRIBUTE.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not a valid attribute name")
+    node_attributes.require_name(call.text("name"))
     for name in ("dampen", "timeout", "interval"):
-        _seconds(call, name)
+        seconds(call, name)
     if not 1 <= call.number("attempts") <= _ATTEMPTS_MAX:
         fail(Exit.NOT_CONFIGURED, f"parameter attempts: {call.text('attempts')!r} is not between 1 and {_ATTEMPTS_MAX}")
 
 
 def _reached(call: Call) -> list[str]:
     """Ping the hosts and return those that reply. Raise AgentError if ICMP cannot be sent."""
-    timeout_s = _seconds(call, "timeout") or _TIMEOUT_S
-    patience = icmp.EchoSchedule(call.number("attempts"), _seconds(call, "interval"), timeout_s)
+    timeout_s = seconds(call, "timeout") or _TIMEOUT_S
+    patience = icmp.EchoSchedule(call.number("attempts"), seconds(call, "interval"), timeout_s)
     addresses = look_up(_hosts(call), patience.timeout_s)
     asked = [(host, target) for host, targets in addresses.items() for target in targets][: icmp.TARGETS_MAX]
     try:
@@ -120,32 +100,10 @@ def _reached(call: Call) -> list[str]:
 def _update(call: Call) -> Exit:
     """Ping the hosts and update the node attribute."""
     score = len(_reached(call)) * call.number("multiplier")
-    # Start and reload also set the dampening delay, which the attribute retains.
-    how = "--update" if call.meta("name") == "monitor" else "--update-both"
-    if wrong := call_tool(_TOOL, "--name", call.text("name"), how, str(score), "--delay", call.text("dampen")):
-        fail(Exit.GENERIC, f"cannot set node attribute {call.text('name')} to {score}: {wrong}")
+    node_attributes.publish(call, call.text("name"), str(score), call.text("dampen"))
     if call.text("failure_score") and score < call.number("failure_score"):
         fail(Exit.GENERIC, f"{call.text('name')} is {score}, less than failure_score ({call.text('failure_score')})")
     return Exit.OK
-
-
-def _start(call: Call) -> Exit:
-    Marker(call, "ping", "pidfile").write()
-    return _update(call)
-
-
-def _stop(call: Call) -> Exit:
-    Marker(call, "ping", "pidfile").remove()
-    name = call.text("name")
-    if _ATTRIBUTE.fullmatch(name) and (wrong := call_tool(_TOOL, "--name", name, "--delete")):
-        sys.stderr.write(f"{wrong}\n")  # the attribute is deleted anyway when the node leaves the cluster
-    return Exit.OK
-
-
-def _monitor(call: Call) -> Exit:
-    if Marker(call, "ping", "pidfile").read() is None:
-        return Exit.NOT_RUNNING
-    return Exit.OK if call.is_probe else _update(call)
 
 
 AGENT = Agent(
@@ -245,7 +203,7 @@ AGENT = Agent(
         Action("meta-data", 5),
         Action("validate-all", 30),
     ),
-    handlers={"start": _start, "stop": _stop, "monitor": _monitor, "reload-agent": _update},
+    handlers=node_attributes.measuring_handlers("ping", "pidfile", _update, deletes="name"),
     validate=_validate,
     tolerant=True,
 )

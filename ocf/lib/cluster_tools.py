@@ -21,9 +21,14 @@ def tool_output(name: str, *arguments: str) -> str:
     return _run(name, arguments)[0]
 
 
-def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
+def tool_path(name: str) -> str:
+    """Return the command that runs one of the cluster's tools."""
     directory = os.environ.get("HA_SBIN_DIR")
-    tool = str(Path(directory) / name) if directory else name
+    return str(Path(directory) / name) if directory else name
+
+
+def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
+    tool = tool_path(name)
     try:
         done = subprocess.run(
             [tool, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=LIMIT_S

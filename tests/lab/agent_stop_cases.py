@@ -101,6 +101,11 @@ def _state_files(parameter: str) -> tuple[str, ...]:
 CASES = {
     "Dummy": Case("state=/run/own/new", _state_files("state")),
     "Stateful": Case("state=/run/own/new", _state_files("state")),
+    **{name: Case("state=/run/own/new", _state_files("state")) for name in ("HealthCPU", "HealthIOWait", "attribute")},
+    "HealthSMART": Case("state=/run/own/new smartctl=/bin/true", _state_files("state")),
+    "SysInfo": Case("pidfile=/run/own/new", _state_files("pidfile")),
+    "ifspeed": Case("state=/run/own/new iface=eth0", _state_files("state")),
+    "ClusterMon": Case("htmlfile=/run/page.html", _state_files("pidfile"), "daemon crm_mon"),
     "ping": Case("pidfile=/run/own/new host_list=127.0.0.1", _state_files("pidfile")),
     "IPaddr2": Case(
         "ip=192.0.2.9 nic=eth0 cidr_netmask=24 arp_count=1",

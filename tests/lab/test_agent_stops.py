@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="nee
 
 WITHOUT_OWNERSHIP_CHECKS = "aa54cb90"
 """The last release whose agents did not distinguish their own objects from the machine's."""
+ADDED_SINCE = ("ClusterMon", "HealthCPU", "HealthIOWait", "HealthSMART", "SysInfo", "attribute", "ifspeed")
 BAD_VALUES = (
     "",
     "-1",
@@ -125,7 +126,7 @@ ADDRESSES = [
 
 # ipvs needs a kernel with IPVS to start.
 @pytest.mark.parametrize(
-    ("name", "changes"), [*((name, "") for name in AGENTS if name not in ("ipvs", "remote")), *ADDRESSES]
+    ("name", "changes"), [*((name, "") for name in AGENTS if name not in ("ipvs", "remote", *ADDED_SINCE)), *ADDRESSES]
 )
 def test_stop_ends_what_a_released_version_started(machine, name, changes, released_source):
     given = parameters(name, changes)

@@ -10,6 +10,9 @@ from manage.agents import agent_process
 from manage.language.agent_names import agent_text, find_agent
 from ocf import PROVIDERS
 
+SHORT_NAMES = [name for name in PROVIDERS if name not in ("ClusterMon", "SysInfo")]
+"""resource-agents has different agents with these two names, and the short names select those."""
+
 
 @pytest.fixture(params=["nothing else", "resource-agents"])
 def node(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
@@ -46,7 +49,7 @@ def test_pacekeeper_provider_is_available_when_named_explicitly(capsys: pytest.C
     assert lines(capsys, "--list-agents", f"ocf:{OWN_PROVIDER}") == sorted(PROVIDERS)
 
 
-@pytest.mark.parametrize("kind", PROVIDERS)
+@pytest.mark.parametrize("kind", SHORT_NAMES)
 @pytest.mark.usefixtures("node")
 def test_shell_resolves_to_the_listed_agent(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert [find_agent(kind).provider] == lines(capsys, "--list-ocf-alternatives", kind)
@@ -60,7 +63,7 @@ def test_displayed_agent_name_resolves_to_the_same_agent(kind: str, provider: st
 
 
 @pytest.mark.parametrize("node", ["nothing else"], indirect=True)
-@pytest.mark.parametrize("kind", PROVIDERS)
+@pytest.mark.parametrize("kind", SHORT_NAMES)
 def test_crm_resource_describes_the_same_agent(kind: str, node: None, capsys: pytest.CaptureFixture[str]) -> None:
     for name in (kind, f"ocf:{kind}", f"ocf:{PROVIDERS[kind]}:{kind}"):
         assert crm_resource.main(["--show-metadata", name]) == 0
@@ -70,7 +73,7 @@ def test_crm_resource_describes_the_same_agent(kind: str, node: None, capsys: py
 
 
 @pytest.mark.parametrize("node", ["resource-agents"], indirect=True)
-@pytest.mark.parametrize("kind", PROVIDERS)
+@pytest.mark.parametrize("kind", SHORT_NAMES)
 def test_crm_resource_runs_the_same_agent(kind: str, node: None, capsys: pytest.CaptureFixture[str]) -> None:
     assert crm_resource.main(["--validate", "--class", "ocf", "--agent", kind]) == 0
     assert f"(ocf:{PROVIDERS[kind]}:{kind}) returned 0" in capsys.readouterr().out

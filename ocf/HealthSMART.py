@@ -1,0 +1,118 @@
+"""Resource agent that derives the node attribute #health-smart from the SMART status of drives.
+
+It accepts the parameters of Pacemaker's HealthSMART agent.
+"""
+
+import re
+import shutil
+import sys
+
+from ocf import agent
+from ocf.agent import Agent, Call, Exit, Parameter, fail
+from ocf.lib import call_timeouts, node_attributes
+from ocf.lib.durations import seconds
+from ocf.lib.missing_packages import fail_not_installed
+
+_VERDICT = re.compile(r"^SMART (?:overall-health self-assessment test result|Health Status): (\S+)", re.MULTILINE)
+_TEMPERATURE = re.compile(r"^(?:194(?: +\S+){8}|Temperature:|Current Drive Temperature:) +(-?[0-9]+)", re.MULTILINE)
+"""The temperature in smartctl's output for ATA, NVMe and SCSI drives."""
+
+
+def _drives(call: Call) -> list[list[str]]:
+    """Return the arguments of smartctl that select each drive."""
+    drives, kinds = call.text("drives").split(), call.text("devices").split()
+    if not drives or not all(drive.startswith("/dev/") for drive in drives):
+        fail(Exit.ARGS, f"parameter drives: {call.text('drives')!r} is not a list of paths in /dev")
+    if not kinds:
+        return [[drive] for drive in drives]
+    if len(kinds) != len(drives):
+        fail(Exit.ARGS, f"parameter devices: {call.text('devices')!r} must list exactly one type per drive")
+    return [["-d", kind, drive] for kind, drive in zip(kinds, drives, strict=True)]
+
+
+def _validate(call: Call) -> None:
+    _drives(call)
+    seconds(call, "dampen")
+
+
+def _colour(call: Call, report: str) -> str | None:
+    """Return a drive's health according to smartctl's output, or None if the output has no status."""
+    verdict, temperature = _VERDICT.search(report), _TEMPERATURE.search(report)
+    if verdict is None:
+        return None
+    if verdict[1] not in ("PASSED", "OK"):
+        return "red"
+    if temperature is None:
+        return "green"
+    degrees = int(temperature[1])
+    margin = min(degrees - call.number("temp_lower_limit"), call.number("temp_upper_limit") - degrees)
+    return "red" if margin < 0 else "yellow" if margin < call.number("temp_warning") else "green"
+
+
+def _update(call: Call) -> Exit:
+    program = call.text("smartctl")
+    if shutil.which(program) is None:
+        fail_not_installed(f"{program} is not installed", "smartmontools")
+    reports = {
+        " ".join(drive): call_timeouts.run([program, "-H", "-A", *drive], call.limit_s / 2) for drive in _drives(call)
+    }
+    colours = {drive: _colour(call, report.output) for drive, report in reports.items()}
+    # An unreadable drive must neither hide the failure of another drive, nor count as healthy.
+    if worst := min(colours.values(), key=("red", None, "yellow", "green").index):
+        node_attributes.publish(call, "#health-smart", worst, call.text("dampen"))
+    for drive, report in reports.items():
+        if report.code is None:
+            fail(Exit.GENERIC, f"smartctl timed out for {drive}")
+        if colours[drive] is None:
+            fail(Exit.NOT_INSTALLED, f"no SMART status for {drive}: {report.output.strip().rpartition(chr(10))[2]}")
+    return Exit.OK
+
+
+AGENT = Agent(
+    name="HealthSMART",
+    version="1.0",
+    short="Node health from the SMART status of drives",
+    long="Checks the self-assessment and temperature of each drive, and sets #health-smart to the worst result.\n"
+    "Run it as a clone with allow-unhealthy-nodes=true, and set the cluster property node-health-strategy.",
+    parameters=(
+        node_attributes.state_parameter(),
+        Parameter("drives", "Drives", "Space-separated paths of the drives.", default="/dev/sda", reloadable=True),
+        Parameter(
+            "devices", "Device types", "One type for 'smartctl -d' per drive, separated by spaces.", reloadable=True
+        ),
+        Parameter(
+            "temp_lower_limit",
+            "Lowest temperature",
+            "Degrees Celsius below which the node is red.",
+            "integer",
+            "0",
+            reloadable=True,
+        ),
+        Parameter(
+            "temp_upper_limit",
+            "Highest temperature",
+            "Degrees Celsius above which the node is red.",
+            "integer",
+            "60",
+            reloadable=True,
+        ),
+        Parameter(
+            "temp_warning",
+            "Warning margin",
+            "The node is yellow if a temperature is closer to a limit than this number of degrees.",
+            "integer",
+            "5",
+            reloadable=True,
+        ),
+        Parameter("smartctl", "Program", "The path of smartctl.", default="/usr/sbin/smartctl", reloadable=True),
+        node_attributes.dampening_parameter("dampen", "5s"),
+    ),
+    actions=node_attributes.measuring_actions(10),
+    handlers=node_attributes.measuring_handlers("HealthSMART", "state", _update),
+    validate=_validate,
+    tolerant=True,
+)
+
+
+if __name__ == "__main__":
+    sys.exit(agent.main(AGENT, sys.argv))
