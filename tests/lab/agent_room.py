@@ -19,7 +19,9 @@ import pytest
 from lab.namespaces.node import HANGS_S
 
 ROOT = Path(__file__).parents[2]
-DEBIANS = Path("/usr/lib/ocf/resource.d/heartbeat")
+UPSTREAM = Path(os.environ.get("PACEKEEPER_UPSTREAM_OCF_ROOT") or "/usr/lib/ocf")
+"""The OCF root of the agents that ours are compared with. The variable selects another version than the installed."""
+DEBIANS = UPSTREAM / "resource.d/heartbeat"
 OURS = """
 import importlib, os, sys
 from ocf import agent
@@ -93,7 +95,7 @@ class Room:
             "PATH": os.environ["PATH"],
             "PYTHONPATH": str(ROOT),
             "PYTHONDONTWRITEBYTECODE": "1",
-            "OCF_ROOT": "/usr/lib/ocf",
+            "OCF_ROOT": str(UPSTREAM),
             "OCF_RESOURCE_INSTANCE": "fs",
             "HA_RSCTMP": str(self.path / "state"),
             # Without udev, mount(8) would find other tests' disks in the shared blkid cache.
@@ -102,7 +104,8 @@ class Room:
             **{f"OCF_RESKEY_{name}": value for name, value in parameters.items()},
             **more,
         }
-        program = [sys.executable, "-c", OURS, f"ocf.{kind}"] if provider == "pacekeeper" else [f"{DEBIANS}/{kind}"]
+        upstream = f"{UPSTREAM}/resource.d/{provider}/{kind}"
+        program = [sys.executable, "-c", OURS, f"ocf.{kind}"] if provider == "pacekeeper" else [upstream]
         done = subprocess.run(
             [*self.enter(), *within, *program, action],
             env=environ,
@@ -141,11 +144,15 @@ def _free_loop_devices(path: Path) -> None:
 
 
 @contextmanager
-def room(path: Path) -> Iterator[Room]:
-    """Create a sandbox. On exit, kill its processes and release its mounts and loop devices."""
+def room(path: Path, *, reaps: bool = False) -> Iterator[Room]:
+    """Create a sandbox. On exit, kill its processes and release its mounts and loop devices.
+
+    With `reaps`, orphans do not remain as zombies, which upstream's agents would mistake for running daemons.
+    """
+    init = STAND.replace("exec", "exec env --ignore-signal=CHLD") if reaps else STAND
     (path / "mnt").mkdir()
     words = ["unshare", "--pid", "--fork", "--kill-child", "--net", "--mount", "--propagation", "private"]
-    with subprocess.Popen([*words, "--mount-proc", "sh", "-c", STAND], stdout=subprocess.PIPE, text=True) as outside:
+    with subprocess.Popen([*words, "--mount-proc", "sh", "-c", init], stdout=subprocess.PIPE, text=True) as outside:
         made: Room | None = None
         try:
             assert outside.stdout is not None
