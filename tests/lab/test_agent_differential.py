@@ -108,7 +108,8 @@ CASES = {
     "gateway route inside the subnet": address(
         "ip=192.0.2.9", "eth0 inet 192.0.2.9/24", "ip route add 192.0.2.8/29 via 198.51.100.254"),
     "protocol": address(
-        "ip=192.0.2.9 proto=kernel", "eth0 inet 192.0.2.9/24", "ip route add 192.0.2.8/29 dev eth1", needs='"proto"'),
+        "ip=192.0.2.9 proto=kernel broadcast=+", "eth0 inet 192.0.2.9/24", "ip route add 192.0.2.8/29 dev eth1",
+        needs='"proto"'),
     "loopback": address("ip=127.0.0.9", "lo inet 127.0.0.9/8"),
     "copy on lo": address("ip=192.0.2.9", "eth0 inet 192.0.2.9/24", "ip address add 192.0.2.9/32 dev lo"),
     "removed by hand": address(
