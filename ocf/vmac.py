@@ -115,6 +115,8 @@ def _macvlan_settings(call: Call) -> dict[str, str]:
     settings[f"net/ipv6/conf/{name}/autoconf"] = "0"
     if _mac(call).startswith(_VRRP_IPV6):
         settings[f"net/ipv6/conf/{name}/disable_ipv6"] = "0"
+    elif _mac(call).startswith(_VRRP_IPV4):
+        settings[f"net/ipv6/conf/{name}/accept_ra"] = "0"
     return settings
 
 

@@ -58,7 +58,7 @@ def test_virtual_mac_keeps_its_reverse_path_filter(agents):
     run(f"echo 1 >{setting}")
     assert (agents.call("vmac", "monitor", VMAC).code, run(f"cat {setting}")) == (0, "2\n")
     await_reply(agents, "host0", "192.0.2.9")
-    assert run("ip -6 address show dev vrrp.7") == ""
+    assert run("ip -6 address show dev vrrp.7; cat /proc/sys/net/ipv6/conf/vrrp.7/accept_ra") == "0\n"
     assert (agents.call("vmac", "stop", VMAC).code, run("ls /run/sysctl.d")) == (0, "")
 
 
