@@ -17,6 +17,7 @@ import msgspec
 
 from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
+from heartbeat.config.environment_file import read_assignments
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.reload_diff import describe_reload
 from heartbeat.corosync import service_control
@@ -25,11 +26,12 @@ from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.preflight_checks import check_all
 from heartbeat.realtime_scheduling import starved_ms
-from ipc import entry_points
+from ipc import entry_points, node_options
 from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
@@ -54,7 +56,10 @@ BIND_VARIABLE = "PACEKEEPER_BIND"
 KEEP_VARIABLE = "PACEKEEPER_KEEP"
 """The variable that lists, separated by spaces, additional environment variables to pass on to agents."""
 KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OCF_ROOT", "NOTIFY_SOCKET")
-"""The variables that the daemon inherits besides PACEKEEPER_*. Resources must not depend on the caller's shell."""
+"""The variables that the daemon inherits besides PACEKEEPER_* and the node options.
+
+Resources must not depend on the caller's shell.
+"""
 
 ACTION_HELP = {
     "start": "Validate the configuration, start the cluster daemons and join the cluster. "
@@ -335,12 +340,31 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: 
         files = [*(directories.config / name for name in CONFIGURATION), directories.cib / "cib.xml"]
         hidden = [path for path in files if _read_denied(path)]
         return NO_PERMISSION if hidden else NOT_CONFIGURED
+    if not _check_node_options(directories):
+        return NOT_CONFIGURED
     if not quiet:
         whose = (
             "for engine corosync" if checked.config.engine == "corosync" else f"of {len(checked.config.nodes)} nodes"
         )
         _print(f"{directories.config}: the configuration {whose} is valid")
     return OK
+
+
+def _check_node_options(directories: NodeDirectories) -> bool:
+    """Print the problems of the node options, and return whether the node may start.
+
+    The unit's files are checked too, because `heartbeat restart` does not run in the unit's environment.
+    """
+    is_system_node = directories == NodeDirectories.from_environment({})
+    files = [Path(directory, "heartbeat") for directory in SETTINGS_DIRECTORIES] if is_system_node else []
+    assignments = [each for file in files for each in read_assignments(file) if each.name in node_options.NAMES]
+    for each in assignments:
+        if each.unread:
+            _print_error(f"{each.place}: warning: {each.name} has no effect in the unit, because {each.unread}")
+    errors = [each.error for each in assignments if each.error] or node_options.option_errors(os.environ)
+    for error in errors:
+        _print_error(f"heartbeat: {error}")
+    return not errors
 
 
 def _read_denied(path: Path) -> bool:
@@ -357,7 +381,7 @@ def _daemon(options: argparse.Namespace, directories: NodeDirectories) -> tuple[
     command = [*command, "--node", _node(options)]
     if options.bind:
         command += ["--bind", options.bind]
-    wanted = (*KEPT_VARIABLES, *os.environ.get(KEEP_VARIABLE, "").split())
+    wanted = (*KEPT_VARIABLES, *node_options.NAMES, *os.environ.get(KEEP_VARIABLE, "").split())
     kept = {
         name: value
         for name, value in os.environ.items()

@@ -7,6 +7,7 @@ import os
 import sys
 
 from crmd.remote_access.remote_node_certificates import DEFAULT_PORT
+from ipc import exit_codes, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
 from remoted import crash_cleanup
@@ -38,7 +39,12 @@ def main(argv: list[str] | None = None) -> int:
         help="used by systemd: if fencing is disabled, stop any resources that a crashed daemon left running",
     )
     options, directories = parser.parse_args(argv), NodeDirectories.from_environment()
-    return crash_cleanup.run(directories) if options.after_exit else run(directories, options.port)
+    if options.after_exit:
+        return crash_cleanup.run(directories)
+    if errors := node_options.option_errors(os.environ):
+        sys.stderr.writelines(f"pacekeeper-remoted: {error}\n" for error in errors)
+        return exit_codes.CONFIG
+    return run(directories, options.port)
 
 
 def _port(text: str) -> int:

@@ -1,0 +1,52 @@
+"""Reads environment files such as /etc/default/heartbeat, and validates the node options in them.
+
+Source: systemd.exec(5), EnvironmentFile=.
+"""
+
+import re
+from pathlib import Path
+from typing import NamedTuple
+
+from ipc.node_options import option_error
+from ipc.text.config_file_errors import lines_of
+from ipc.text.encodings import as_utf8
+
+BYTES_MAX = 1024 * 1024
+_ASSIGNMENT = re.compile(r"(export\s+)?(\w+)\s*=(.*)", re.ASCII)
+_QUOTED = re.compile(r"""(["'])(.*)\1""")
+
+
+class Assignment(NamedTuple):
+    """The definition of an environment variable."""
+
+    place: str
+    """The file and, if it is known, the line."""
+    name: str
+    value: str
+    unread: str = ""
+    """The reason why systemd does not set the variable, or an empty string."""
+
+    @property
+    def error(self) -> str:
+        """The error message if this is an invalid node option, or an empty string."""
+        error = "" if self.unread else option_error(self.name, self.value)
+        return error and f"{self.place}: {error}"
+
+
+def read_assignments(path: Path) -> list[Assignment]:
+    """Return the last definition of each variable. A file that is missing or unreadable has none."""
+    try:
+        with path.open("rb") as file:
+            data = file.read(BYTES_MAX)
+    except OSError:
+        return []
+    converted, found = as_utf8(data), {}
+    for number, line in enumerate(lines_of(converted.decode(errors="replace")), 1):
+        if match := _ASSIGNMENT.fullmatch(line.strip()):
+            name, value = match[2], match[3].strip()
+            unread = "systemd ignores lines that begin with 'export'" if match[1] else ""
+            if converted != data and (number == 1 or b"\0" in data):
+                unread = "systemd requires UTF-8 without a byte-order mark"
+            quoted = _QUOTED.fullmatch(value)
+            found[name, unread] = Assignment(f"{path}:{number}", name, quoted[2] if quoted else value, unread)
+    return list(found.values())
