@@ -88,6 +88,8 @@ class Booted(msgspec.Struct, frozen=True, tag=True):
     """
     watchdog_ms: int = 0
     """The timeout of an armed watchdog that is certain to reset the machine, or 0."""
+    fail_fast: bool = False
+    """Whether the node panics when its controller or executor crashes."""
 
 
 class DatagramReceived(msgspec.Struct, frozen=True, tag=True):

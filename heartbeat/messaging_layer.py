@@ -33,6 +33,7 @@ from heartbeat.supervision.events import (
     ChildAttached,
     CompanyChanged,
     EndHeartbeat,
+    Panic,
     ProcessStarted,
     SayGoodbye,
     SupervisorEvent,
@@ -227,7 +228,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def _boot(self, booted: Booted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         self._predecessor_alive = booted.predecessor_alive
         self._promise.armed(booted.watchdog_ms)
-        return [*self._begin_incarnation(), *self._supervise(Begin(), now)]
+        return [*self._begin_incarnation(), *self._supervise(Begin(booted.fail_fast), now)]
 
     def _begin_incarnation(self) -> list[LayerEffect | EngineEffect]:
         self._lifecycle = Lifecycle.BEGINNING
@@ -323,6 +324,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             match effect:
                 case SayGoodbye(reason):
                     effects += self._leave(reason, now)
+                case Panic(reason):
+                    effects += self._reset(reason)
                 case EndHeartbeat():
                     self._lifecycle = Lifecycle.OVER
                     effects.append(effect)

@@ -63,7 +63,7 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from ipc import entry_points
+from ipc import entry_points, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Level, Note
 from ipc.log.rotation import reopen_output
@@ -251,7 +251,8 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         gc.freeze()  # later collections skip the objects created at startup
         self._watchdog.arm(self._config, is_machine=self._place.is_machine)
         self._alive_at = boot_clock()
-        self.queue_event(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
+        fail_fast = node_options.fail_fast(os.environ)
+        self.queue_event(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms, fail_fast))
         self._tick()
         self._start_background_work()
         ready()
@@ -561,6 +562,9 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         """
         refused = "several nodes share this machine"
         if self._place.is_machine:
+            if (action := node_options.panic_action(os.environ)) != "reboot":
+                text = f"Performing {node_options.PANIC_ACTION}={action} instead of a plain reboot"
+                self.note(Note("critical", "node.panic", text, {"action": action}))
             self._log.close()
             refused = reboot_machine()
         self._children.kill_all()

@@ -16,6 +16,9 @@ SUPERVISOR_TIMERS = "supervisor."
 class Begin(msgspec.Struct, frozen=True, tag=True):
     """The first event that the process supervisor receives. It makes the supervisor start the child daemons."""
 
+    fail_fast: bool = False
+    """Whether to panic instead of restarting a child that has crashed."""
+
 
 class StopNodeAsked(msgspec.Struct, frozen=True, tag=True):
     """A clean shutdown of the node was requested, by `heartbeat stop` or SIGTERM."""
@@ -146,6 +149,13 @@ class SayGoodbye(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
+class Panic(msgspec.Struct, frozen=True, tag=True):
+    """A request that this node fence itself immediately."""
+
+    reason: str
+
+
 SupervisorEffect = (
     ToController | TellExecutor | StartProcess | KillProcess | SetTimer | CancelTimer | EndHeartbeat | SayGoodbye | Note
-)
+    | Panic
+)  # fmt: skip

@@ -22,6 +22,7 @@ from heartbeat.supervision.events import (
     EndHeartbeat,
     ExecutorReported,
     KillProcess,
+    Panic,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
@@ -34,6 +35,7 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from ipc.log.record import Level, Note
+from ipc.node_options import FAIL_FAST
 from ipc.pause_aware_timeout import STRETCH_MAX, PauseAwareTimeout
 from ipc.supervision import ProcessName, StopEverything
 from ipc.time_units import Milliseconds
@@ -141,6 +143,7 @@ class Supervisor:
         self._surrender_reason = ""
         """The reason why lrmd is draining the node after crmd failed without fencing, or an empty string."""
         self._fencing = True
+        self._fail_fast = False
         self._accompanied = False
         self._limits: dict[str, _Limit] = {}
         """The most recent timeout for each timer name."""
@@ -189,7 +192,8 @@ class Supervisor:
         """
         effects: list[SupervisorEffect] = []
         match event:
-            case Begin():
+            case Begin(fail_fast):
+                self._fail_fast = fail_fast
                 self._start(self._lrmd, effects)
                 self._start(self._crmd, effects)
             case ProcessStarted(process, pid):
@@ -300,6 +304,11 @@ class Supervisor:
         child.deaths = [*_recent(child.deaths, now), now]
         fields: dict[str, str | int | bool] = {"process": child.name, "pid": pid}
         effects.append(Note("error", "process.died", f"{child.name} ended: {status}", fields))
+        # A child that cannot even start would reboot the machine in an endless loop.
+        if self._fail_fast and self._was_ready and self._phase is NodePhase.RUNNING:
+            self._phase = NodePhase.OVER
+            effects.append(Panic(f"{child.name} ended unexpectedly, and {FAIL_FAST} is set"))
+            return
         if child is self._crmd:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)

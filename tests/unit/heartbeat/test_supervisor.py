@@ -12,6 +12,7 @@ from heartbeat.supervision.events import (
     EndHeartbeat,
     ExecutorReported,
     KillProcess,
+    Panic,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
@@ -89,9 +90,9 @@ class Node:
         return self.give(ChildDetached(process, pid)) + self.give(ProcessExited(process, pid, status))
 
 
-def running() -> Node:
+def running(*, fail_fast: bool = False) -> Node:
     node = Node()
-    node.give(Begin())
+    node.give(Begin(fail_fast))
     node.attach("lrmd")
     node.give(ExecutorReported(EMPTY))
     node.attach("crmd")
@@ -475,3 +476,14 @@ def test_without_fencing_a_crmd_crash_during_shutdown_delays_failover_until_drai
     assert node.controller() == "emptying"
     node.give(ExecutorReported(EMPTY))
     assert node.die("lrmd", "exit code 0") == [SayGoodbye("stop")]
+
+
+@pytest.mark.parametrize("process", ["crmd", "lrmd"])
+def test_fail_fast_panics_only_between_start_and_shutdown(process: ProcessName) -> None:
+    assert [type(each) for each in running(fail_fast=True).die(process)] == [Panic]
+
+    starting, stopping = Node(), running(fail_fast=True)
+    starting.give(Begin(fail_fast=True))
+    starting.run(process)
+    stopping.give(StopNodeAsked("test"))
+    assert starting.die(process) == stopping.die(process) == [StartProcess(process)]
