@@ -21,6 +21,7 @@ from crmd.remote_access.credential_files import CA, DEFAULT_PORT, REQUEST_BYTES_
 from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.node_options import CRL_FILE
 from ipc.transport.blocking_client import FramedSocket, Unreachable
 
 LOGIN_S = 20.0
@@ -114,7 +115,7 @@ def _ask_password(user: str, server: str) -> str:
 def _context() -> ssl.SSLContext:
     """Return the TLS context with the CA and any client certificate, or raise `ClientError`."""
     try:
-        context = client_context(_ca())
+        context = client_context(_ca(), os.environ.get(CRL_FILE) or os.environ.get("CIB_crl_file", ""))  # noqa: SIM112
     except UnusableFile as error:
         raise ClientError(exit_codes.CONFIG, str(error)) from error
     if certificate := os.environ.get("CIB_cert_file"):  # noqa: SIM112

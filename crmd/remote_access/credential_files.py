@@ -39,14 +39,16 @@ class UnusableFile(Exception):
 
 def stamp(directory: Path) -> tuple[tuple[int, int, int], ...]:
     """Return a value that changes whenever a certificate or the user file is modified, including its permissions."""
-    found = []
-    for name in (CA, SERVER, USERS):
-        try:
-            status = (directory / name).stat()
-            found.append((status.st_ctime_ns, status.st_ino, status.st_size))
-        except OSError:
-            found.append((0, 0, 0))
-    return tuple(found)
+    return tuple(file_stamp(directory / name) for name in (CA, SERVER, USERS))
+
+
+def file_stamp(path: Path | str) -> tuple[int, int, int]:
+    """Return a value that changes whenever a file is created, modified or removed."""
+    try:
+        status = os.stat(path)
+    except OSError:
+        return 0, 0, 0
+    return status.st_ctime_ns, status.st_ino, status.st_size
 
 
 def users_of(directory: Path) -> RemoteUsers:
@@ -54,7 +56,7 @@ def users_of(directory: Path) -> RemoteUsers:
     return read_users(read_private(directory / USERS).decode(errors="replace"))
 
 
-def server_context(directory: Path) -> ssl.SSLContext:
+def server_context(directory: Path, crl_file: str = "") -> ssl.SSLContext:
     """Return the server's TLS context, or raise `UnusableFile`. A client certificate is optional but is verified."""
     read_private(directory / SERVER)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -67,10 +69,10 @@ def server_context(directory: Path) -> ssl.SSLContext:
         context.load_verify_locations(directory / CA)
     except OSError as error:
         raise UnusableFile(f"cannot load the certificates in {directory}: {error.strerror or error}") from error
-    return context
+    return _with_crl(context, crl_file)
 
 
-def client_context(ca: Path) -> ssl.SSLContext:
+def client_context(ca: Path, crl_file: str = "") -> ssl.SSLContext:
     """Return a client TLS context that verifies the server against `ca`, or raise `UnusableFile`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -83,6 +85,24 @@ def client_context(ca: Path) -> ssl.SSLContext:
             "CIB_ca_file to the copy"
         ) from error
     context.check_hostname = not all(_organisation(known) == OWN_CA for known in context.get_ca_certs())
+    return _with_crl(context, crl_file)
+
+
+def _with_crl(context: ssl.SSLContext, crl_file: str) -> ssl.SSLContext:
+    """Make the context reject the certificates in a certificate revocation list (CRL), if one is named."""
+    if not crl_file:
+        return context
+    trusted = context.cert_store_stats()["x509"]
+    try:
+        context.load_verify_locations(crl_file)
+    except ssl.SSLError as error:
+        raise UnusableFile(f"{crl_file} is not a certificate revocation list in PEM format") from error
+    except OSError as error:
+        raise UnusableFile(f"cannot read the certificate revocation list {crl_file}: {error.strerror}") from error
+    loaded = context.cert_store_stats()
+    if not loaded["crl"] or loaded["x509"] != trusted:  # OpenSSL would trust any certificate in the file.
+        raise UnusableFile(f"{crl_file} must contain only certificate revocation lists")
+    context.verify_flags |= ssl.VERIFY_CRL_CHECK_LEAF
     return context
 
 

@@ -18,7 +18,7 @@ import msgspec
 
 from crmd.log import NoteLog
 from crmd.messages import Failed
-from crmd.remote_access.credential_files import USERS, UnusableFile, server_context, stamp, users_of
+from crmd.remote_access.credential_files import USERS, UnusableFile, file_stamp, server_context, stamp, users_of
 from crmd.remote_access.login_limits import AddressLimits, block_of
 from crmd.remote_access.session import Authenticated, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
@@ -27,6 +27,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Level, Note
 from ipc.log.rotation import follow_rotation
+from ipc.node_options import CRL_FILE
 from ipc.time_units import Milliseconds
 from ipc.transport.framing import FrameTooLarge
 
@@ -55,6 +56,8 @@ class RemoteListener:
         self._context: ssl.SSLContext | None = None
         self._users = RemoteUsers({}, {})
         self._stamp: object = None
+        self._crl_file = os.environ.get(CRL_FILE, "")
+        self._crl_stamp: object = None
         self._trouble = ""
         self._inside: dict[asyncio.StreamWriter, Authenticated] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -94,12 +97,12 @@ class RemoteListener:
     def _reload_files(self) -> None:
         """Reload changed certificates and users, and disconnect clients whose credentials are no longer valid."""
         directory = self._directories.remote
-        now = stamp(directory)
-        if now == self._stamp:
+        now, crl_before = (stamp(directory), file_stamp(self._crl_file)), self._crl_stamp
+        if now == (self._stamp, crl_before):
             return
-        self._stamp = now
+        self._stamp, self._crl_stamp = now
         try:
-            self._context, self._users = server_context(directory), users_of(directory)
+            self._context, self._users = server_context(directory, self._crl_file), users_of(directory)
         except UnusableFile as error:
             self._context, self._users = None, RemoteUsers({}, {})
             self._log_error(str(error))
@@ -107,13 +110,18 @@ class RemoteListener:
             lines = ", ".join(map(str, self._users.wrong_lines))
             self._note("warning", "remote.users", f"{directory / USERS}: ignoring invalid lines: {lines}")
         for writer, known in self._inside.items():
-            if not known.may_stay(self._users):
+            if not self._may_stay(known, crl_before):
                 self._note(
                     "notice",
                     "remote.ended",
-                    f"disconnecting remote user {known.user}, whose credentials are no longer valid",
+                    f"disconnecting remote user {known.user}, whose credentials are no longer valid or must be "
+                    "checked against a new certificate revocation list",
                 )
                 writer.transport.abort()
+
+    def _may_stay(self, known: Authenticated, crl_stamp: object) -> bool:
+        """Return whether a login is still valid. Only a new handshake can check a certificate against a new CRL."""
+        return known.may_stay(self._users) and not (known.fingerprint and crl_stamp != self._crl_stamp)
 
     async def _accept(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
@@ -131,7 +139,7 @@ class RemoteListener:
     async def _serve(self, accepted: socket.socket, address: str) -> None:
         """Serve one connection: apply the limits, authenticate the client and relay its requests."""
         self._reload_files()  # Let a newly added user log in without waiting for the next check.
-        block, context = block_of(address), self._context
+        block, context, crl_stamp = block_of(address), self._context, self._crl_stamp
         reason = self._limits.connects(block) if context is not None else "the port is being closed"
         if context is None or reason:
             self._note("info", "remote.turned_away", f"rejected a connection from {address}: {reason}")
@@ -157,7 +165,7 @@ class RemoteListener:
                 outside.writer.close()
         if outside is None or known is None:
             return
-        if not known.may_stay(self._users):  # the files may have changed since the login began
+        if not self._may_stay(known, crl_stamp):  # the files may have changed since the login began
             outside.writer.close()
         elif reason := self._limits.logged_in(block, known.user):
             outside.send(Failed(0, exit_codes.TRY_AGAIN, f"{reason}; close some connections and try again"))

@@ -5,11 +5,14 @@ import socket
 import ssl
 import time
 from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
 from io import StringIO
 from pathlib import Path
 from typing import TypeVar
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 
 from cib.requests import Request
 from crmd.client import Client, ClientError, NotConnected, WatchEvent
@@ -335,3 +338,47 @@ def test_insecure_file_permissions_keep_the_port_closed_until_fixed(door: Door) 
 
     asyncio.run(a_moment())
     assert "chmod 600" in door.log.getvalue()
+
+
+def revoke(door: Door, *certificates: bytes) -> str:
+    """Write a certificate revocation list atomically, and return its path."""
+    now, day = datetime.now(UTC), timedelta(days=1)
+    issuer = x509.load_pem_x509_certificate(door.ca).subject
+    crl = x509.CertificateRevocationListBuilder(issuer).last_update(now - day).next_update(now + day)
+    for pem in certificates:
+        entry = x509.RevokedCertificateBuilder(x509.load_pem_x509_certificate(pem).serial_number)
+        crl = crl.add_revoked_certificate(entry.revocation_date(now - day).build())
+    signed = crl.sign(serialization.load_pem_private_key(door.key, None), hashes.SHA256())
+    return str(door.write("new", signed.public_bytes(serialization.Encoding.PEM)).rename(door.directory / "crl.pem"))
+
+
+@pytest.mark.slow
+def test_revoked_client_is_disconnected_and_rejected(door: Door) -> None:
+    bob, carol = door.certificate("bob"), door.certificate("carol")
+    door.say(PCMK_crl_file=revoke(door), CIB_user="", CIB_cert_file=str(door.write("own.pem", bob)))
+
+    def body() -> str:
+        with Client.connect() as client:
+            revoke(door, bob)
+            with pytest.raises(NotConnected):
+                use_until_cut_off(client)
+        with pytest.raises(NotConnected):
+            Client.connect()
+        door.write("own.pem", carol)
+        with Client.connect() as client:
+            return client.state().dc
+
+    assert door.run(body) == "n1"
+
+
+def test_client_rejects_a_revoked_server(door: Door) -> None:
+    door.say(CIB_crl_file=revoke(door, (door.directory / SERVER).read_bytes()))
+    with pytest.raises(NotConnected, match="revoked"):
+        door.run(Client.connect)
+
+
+def test_revocation_list_cannot_be_invalid_or_add_a_trusted_ca(door: Door) -> None:
+    for content in (b"", door.ca, Path(revoke(door)).read_bytes() + make_ca("other")[0]):
+        door.say(CIB_crl_file=str(door.write("crl.pem", content)))
+        with pytest.raises(ClientError, match=r"crl\.pem .* revocation list"):
+            Client.connect()
