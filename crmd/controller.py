@@ -570,6 +570,7 @@ class Controller:
                 self._flush_outbox()
                 follower.answer_offer(member.is_leaving, now)
             case FsaAction.SERVE:
+                member.store_own_start_state(now)
                 follower.serve(quorate=membership.quorum.quorate)
                 member.clients.new_dc(follower.term.dc)
                 member.connections.joined(now)

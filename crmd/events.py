@@ -17,9 +17,11 @@ from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
 from cib.replication.background_validation import BackgroundResult, BackgroundWork
 from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
+from crmd.peer_messages import StartStateSettled
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
 from ipc.log.record import Note
+from ipc.node_options import StartState
 from ipc.status_notices import Notices
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import ControllerToExecutor, ExecutorToController
@@ -281,6 +283,7 @@ Effect = (
     | StateChanged
     | KeepInput
     | FencingRecorded
+    | StartStateSettled
     | SetTimer
     | CancelTimer
     | Note
@@ -307,3 +310,7 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     """How long a stopping node waits for a DC before it stops its resources itself."""
     last_transition: int = 0
     """The number of the last saved scheduler input. Numbering continues from it, so that logs and files agree."""
+    start_state: StartState = ""
+    """The node's PCMK_node_start_state, unless it was already applied since the node started."""
+    action_limit: int | None = None
+    """The node's PCMK_node_action_limit."""

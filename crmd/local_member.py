@@ -24,7 +24,7 @@ from crmd.events import (
     ToClient,
     ToHeartbeat,
 )
-from crmd.local_cib_replica import CibEffect, LocalReplica, dc_role, member_role
+from crmd.local_cib_replica import CibEffect, LocalReplica, NodeWrite, dc_role, member_role
 from crmd.member.dc_follower import OFFER_TIMER, Follower, LetGo
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
@@ -73,12 +73,14 @@ from crmd.peer_messages import (
     PrivateChanged,
     Reached,
     Recorded,
+    StartStateSettled,
     ToRemote,
     TryToReach,
     Vote,
 )
 from crmd.recorded import remote_feature_set
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.start_state import exemption, store_start_state
 from crmd.serving.private_attribute_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.states import FsaInput, State
@@ -109,12 +111,22 @@ class PeerChanged(msgspec.Struct, frozen=True, tag=True):
     state: PeerState
 
 
-PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | ToolWrite | Happened | PeerChanged
+PartEffect = (
+    ElectionEffect
+    | NodeEffect
+    | CibEffect
+    | FencingOver
+    | LetGo
+    | ToolWrite
+    | Happened
+    | PeerChanged
+    | StartStateSettled
+)
 """The effects that one component of the controller sends to another."""
 
 ToMember = (
     Vote | FetchCib | JoinAck | DcStatus | PrivateChanged | Order | CancelOrder | ForgetOrder | LeaveOrder | FilesOrder
-    | Dampened | Recorded | OfReplica | OfFencer | ToRemote | TryToReach | Reached
+    | Dampened | Recorded | OfReplica | OfFencer | ToRemote | TryToReach | Reached | StartStateSettled
 )  # fmt: skip
 
 
@@ -163,6 +175,7 @@ class LocalMember:
             settings.beat_ms,
             self.election.timeout_factor,
         )
+        follower.start_state, follower.action_limit = settings.start_state, settings.action_limit
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
         self._device_queries = DeviceQueries(outbox, me, cib, node.open_orders)
@@ -332,6 +345,24 @@ class LocalMember:
         self.follower.recorded = self.membership.view.members
         self.election.join_completed()
 
+    def store_own_start_state(self, now: Milliseconds) -> None:
+        """Write this node's start state if the DC's release cannot. Call this before confirming the join.
+
+        Messages keep their order, so the write precedes the DC's first scheduler run. It is forced, because such a DC
+        has no other way to hold the node.
+        """
+        state = self.follower.start_state
+        if state and not self.follower.dc_applies_start_state:
+            if not exemption(self.cib, self._me):
+                requests = tuple(store_start_state(self.cib, self._me, state))
+                self.local_replica.write(NodeWrite(), requests, now, force=True)
+            if self.membership.quorum.config_writes:  # Otherwise the majority's CIB may replace this one.
+                self._settle_start_state()
+
+    def _settle_start_state(self) -> None:
+        self.follower.start_state = ""
+        self._outbox.put(StartStateSettled())
+
     # the executor
 
     def executor_gone(self, state: State, now: Milliseconds) -> None:
@@ -421,8 +452,11 @@ class LocalMember:
             case JoinAck(term, private, remote_nodes):
                 if self.follower.acknowledged(term, private):
                     self.follower.dc_knows_remotes = remote_nodes
+                    self.follower.dc_applies_start_state = message.start_states
                     self.local_fencer.wants_history((sender,), now)
                     self.local_replica.role(member_role(term, self.cib.voters, self.membership.quorum), now)
+            case StartStateSettled():
+                self._settle_start_state()
             case DcStatus():
                 if self.follower.dc_status(sender, message, now) and self.follower.is_recorded:
                     self.was_recorded()

@@ -18,6 +18,7 @@ from cib.replication.version_history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Deaf, Member
+from ipc.node_options import StartState
 from ipc.status_notices import Topic
 from ipc.transport.safe_decoding import msgpack_decoder
 from lrmd.messages import Finished, Operation, OrderStamp, ResourceTable
@@ -203,6 +204,17 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     """The one-way connectivity failures that explain why nodes were lost although their heartbeats still arrive."""
     connections: tuple[str, ...] = ()
     """The remote nodes that the member is connected or connecting to. Each will join or produce a result."""
+    start_state: StartState = ""
+    """The node's PCMK_node_start_state, until a DC has replied with `StartStateSettled`."""
+    action_limit: int | None = None
+    """The node's PCMK_node_action_limit."""
+
+
+class StartStateSettled(msgspec.Struct, frozen=True, tag=True):
+    """DC to a node that reported a start state: do not report that state again.
+
+    A controller passes this on to its I/O shell, so that the next controller does not report the state either.
+    """
 
 
 class FetchCib(msgspec.Struct, frozen=True, tag=True):
@@ -229,6 +241,8 @@ class JoinAck(msgspec.Struct, frozen=True, tag=True):
     """The private attributes of all nodes, or None if the DC does not support them."""
     remote_nodes: bool = False
     """Whether the DC supports remote nodes."""
+    start_states: bool = False
+    """Whether the DC applies `JoinRequest.start_state`."""
 
 
 class JoinConfirm(msgspec.Struct, frozen=True, tag=True):
@@ -390,6 +404,10 @@ class RemoteState(msgspec.Struct, frozen=True, tag=True):
     stopping: bool
     knows: tuple[str, ...] = ()
     """The capabilities that concern a remote node (see `ABILITIES`)."""
+    start_state: StartState = ""
+    """The node's PCMK_node_start_state, until a DC has replied with `StartStateSettled`."""
+    action_limit: int | None = None
+    """The node's PCMK_node_action_limit."""
 
 
 class Stopping(msgspec.Struct, frozen=True, tag=True):
@@ -441,7 +459,7 @@ class WasFenced(msgspec.Struct, frozen=True, tag=True):
 
 
 FromMachine = RemoteState | Results | OrderDone | Stopping | Leased | Rival
-ToMachine = Order | CancelOrder | ForgetOrder | Recorded | WasFenced
+ToMachine = Order | CancelOrder | ForgetOrder | Recorded | WasFenced | StartStateSettled
 
 
 class OfRemote(msgspec.Struct, frozen=True, tag=True):
@@ -490,6 +508,7 @@ PeerMessage = (
     | CibHere
     | JoinAck
     | JoinConfirm
+    | StartStateSettled
     | DcStatus
     | VotersCommitted
     | PrivateChanged

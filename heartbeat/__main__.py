@@ -29,6 +29,7 @@ from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, reopen_output
 from ipc.log.syslog import FACILITY_VARIABLE
 from ipc.module_command import module_command
+from ipc.node_options import start_state
 
 NOT_CONFIGURED = 6
 FAILED = 1
@@ -67,6 +68,8 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     for line in checked.lines:
         log.note(Note("notice", "config.problem", line))
     try:
+        if start_state(os.environ):
+            directories.start_state_pending.touch()
         daemon: HeartbeatDaemon | CorosyncDaemon
         if config.engine == "corosync":
             daemon = CorosyncDaemon(place, config, checked.keys, saved, query_ring(name), log, command_of)

@@ -32,6 +32,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
+from ipc.node_options import action_limit, start_state
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
 from remoted.cli_request_relay import ToolRelay
@@ -81,7 +82,7 @@ class RemoteDaemon:
         self._loop = asyncio.get_running_loop()
         self._lease_file = LeaseFile(directories.run)
         self._lease_is_saved = True
-        self._core = RemoteMachine(self._lease_file.load())
+        self._core = RemoteMachine(self._lease_file.load(), start_state(os.environ), action_limit(os.environ))
         self._events: deque[Event] = deque()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._links: dict[int, LinkStream[IncomingMessage]] = {}

@@ -17,11 +17,13 @@ from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import (
     SERVICE_RELOADS,
     Leased,
+    Order,
     OrderDone,
     Recorded,
     RemoteState,
     Results,
     Rival,
+    StartStateSettled,
     Stopping,
     ToMachine,
     WasFenced,
@@ -39,6 +41,7 @@ from crmd.remote_messages import (
     TellState,
 )
 from ipc.log.record import Level, Note
+from ipc.node_options import START_STATE, StartState
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import OrderStamp, ResourceTable
@@ -93,7 +96,7 @@ class RemoteMachine:
     `remoted.events` defines its input events and the instructions that it returns.
     """
 
-    def __init__(self, lease: Lease = NO_LEASE) -> None:
+    def __init__(self, lease: Lease = NO_LEASE, start_state: StartState = "", action_limit: int | None = None) -> None:
         """Create the state machine of a remote node.
 
         `lease` is the last lease that an earlier daemon saved since the machine booted.
@@ -108,6 +111,9 @@ class RemoteMachine:
         """The number of the latest state report, which may not have been sent yet."""
         self._tables_owed = 0
         self._lease = lease
+        self._start_state: StartState = start_state
+        """The start state to report, until it is settled."""
+        self._action_limit = action_limit
         self._stopping = False
         self._drain_reason = ""
         """The reason why the executor is stopping all resources, or an empty string."""
@@ -246,8 +252,20 @@ class RemoteMachine:
                 self._node.recorder.recorded(order.keys)
         elif isinstance(order, WasFenced):
             self._drain("the cluster has recorded it as fenced")
+        elif isinstance(order, StartStateSettled):
+            if current:
+                self._start_state = ""
         elif current:
+            if self._start_state and isinstance(order, Order) and order.operation.action == "start":
+                self._abandon_start_state()
             self._node.handle_request(replace(order, stamp=_STAMP))
+
+    def _abandon_start_state(self) -> None:
+        """Stop reporting the start state, so that an upgraded DC does not stop this node's resources much later."""
+        if self._start_state == "standby":
+            text = f"{START_STATE} was not applied; it requires a newer Pacekeeper on the cluster nodes"
+            self._note("warning", "machine.start_state", text)
+        self._start_state = ""
 
     def _released(self) -> None:
         self._note("notice", "owner.left", f"{self.owner} has stopped the connection")
@@ -305,7 +323,15 @@ class RemoteMachine:
         unrecorded, in_flight = self._node.recorder.unrecorded(), self._node.open_orders.in_flight()
         self._send_to_owner(
             RemoteState(
-                self._incarnation, self._number, table, unrecorded, in_flight, self._stopping, (SERVICE_RELOADS,)
+                self._incarnation,
+                self._number,
+                table,
+                unrecorded,
+                in_flight,
+                self._stopping,
+                (SERVICE_RELOADS,),
+                self._start_state,
+                self._action_limit,
             )
         )
 

@@ -81,6 +81,7 @@ from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed, ReadIncidents
 from crmd.pacemaker_cib_mirror import open_store
+from crmd.peer_messages import StartStateSettled
 from crmd.remote_access.certificate_fetch import AuthorityFetch
 from crmd.remote_access.proxy_supervisor import RemotePort
 from crmd.request_origin import Requester
@@ -98,7 +99,7 @@ from heartbeat.messages import (
     StopRequested,
     Welcome,
 )
-from ipc import exit_codes
+from ipc import exit_codes, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
@@ -149,7 +150,8 @@ class ControllerDaemon:
         self._leaving = False
         self._heartbeat_gone = False
         inputs = InputFiles(directories.state / "pengine")
-        self._core = _make_core(place.store, welcome, inputs.last_number())
+        self._start_state_pending = place.directories.start_state_pending
+        self._core = _make_core(place, welcome, inputs.last_number())
         self._alerts = AlertDispatcher(welcome.node, directories, log.note)
         self._pump = EventPump(self._handle, self._perform)
         self._worker = SchedulerProcess(self._whole_document, self._pump.post, log.note)
@@ -365,6 +367,8 @@ class ControllerDaemon:
             case ToPolicyEngine():
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
+            case StartStateSettled():
+                self._start_state_pending.unlink(missing_ok=True)
             case FencingRecorded():
                 pass  # Alerts and incidents observe this effect in `_handle`.
             case ToClient(client, reply):
@@ -603,13 +607,18 @@ def _watch_children_by_pidfd() -> None:
         asyncio.get_event_loop_policy().set_child_watcher(watcher)
 
 
-def _make_core(store: Store, welcome: Welcome, last_transition: int) -> Controller:
-    now, limits = boottime_ms(), limits_of(os.environ)
+def _make_core(place: ControllerContext, welcome: Welcome, last_transition: int) -> Controller:
+    store, now, limits = place.store, boottime_ms(), limits_of(os.environ)
     cib_settings = ReplicaSettings(
         welcome.node, incarnation=now, configuration_max=limits.configuration, document_max=limits.document
     )
     replica = Replica(cib_settings, store.document, store.point, validate, kept=store.is_kept)
     settings = ControllerSettings(
-        node=welcome.node, incarnation=now, uuid=str(uuid.uuid4()), last_transition=last_transition
+        node=welcome.node,
+        incarnation=now,
+        uuid=str(uuid.uuid4()),
+        last_transition=last_transition,
+        start_state=node_options.start_state(os.environ) if place.directories.start_state_pending.exists() else "",
+        action_limit=node_options.action_limit(os.environ),
     )
     return Controller(settings, replica, Fencer(welcome.node, random.Random(), now), now)

@@ -32,6 +32,7 @@ from crmd.dc.remote.session import LinkLost
 from crmd.dc.remote.transition_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
 from crmd.dc.result_classification import FailureOffsets, Judgement, describe_result, is_inconclusive_probe, judge
 from crmd.dc.results import ResultIntake
+from crmd.dc.start_states import StartStates
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
 from crmd.dc.transition_backoff import Repetition
 from crmd.dc.transition_log import action_fields, transition_ended
@@ -41,10 +42,12 @@ from crmd.peer_messages import (
     REMOTE_NODES,
     CancelOrder,
     ForgetOrder,
+    JoinRequest,
     LeaveOrder,
     Order,
     OrderDone,
     Recorded,
+    RemoteState,
     Term,
     result_key,
 )
@@ -128,6 +131,12 @@ class Execution:
         """The number of actions that the last transition did not complete."""
         self._join = join
         self.routes = routes
+        self.start_states = StartStates(outbox, cib, routes)
+
+    def set_node_options(self, node: str, report: JoinRequest | RemoteState) -> None:
+        """Store the node options that a member or remote node reported in its join."""
+        self._load.limits[node] = report.action_limit
+        self.start_states.reported(node, report.start_state)
 
     # the transition
 

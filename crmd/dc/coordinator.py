@@ -36,6 +36,7 @@ from crmd.dc.outbox import (
     PrivateWritten,
     Purpose,
     ResultsRecorded,
+    StartStateWritten,
     TakeRole,
     Upkeep,
 )
@@ -183,6 +184,7 @@ class Coordinator:
         if own is not None:
             self._answered.add(self._me.name)
             self.register.on_join_request(own, self._me.name)
+            self.execution.set_node_options(self._me.name, own)
             self.remotes.joins.member_changed(self._me.name, own.connections, now)
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.begin(members, peers, own, now, known, previous)
@@ -238,6 +240,7 @@ class Coordinator:
             return
         self._answered.add(sender)
         self.register.on_join_request(request, sender)
+        self.execution.set_node_options(sender, request)
         self.remotes.joins.member_changed(sender, request.connections, now)
         if self._agreed:
             # The member's replica does not count towards a majority until its join is acknowledged.
@@ -461,7 +464,7 @@ class Coordinator:
         private = self.private.gather()
         for name in self.join.acked(now):
             if name != self._me.name:
-                self._outbox.send(name, JoinAck(self.term, private, remote_nodes=True))
+                self._outbox.send(name, JoinAck(self.term, private, remote_nodes=True, start_states=True))
         self.join.expired(now)
         self.take_role()
 
@@ -524,6 +527,8 @@ class Coordinator:
             return
         if requests := self._cib.stray_states():
             self._outbox.write(Upkeep("move node_state entries in the CIB to their nodes' new IDs"), requests)
+            return
+        if self.execution.start_states.apply(self._quorum, now):
             return
         self.private.clear_stale_remote_nodes()
         if requests := self.remotes.upkeep(self._quorum):
@@ -701,12 +706,12 @@ class Coordinator:
 
     def write_begins(self, purpose: Purpose) -> None:
         """Count a CIB write as pending, which delays the next scheduler run."""
-        if not isinstance(purpose, NodesEntered):
+        if not isinstance(purpose, NodesEntered | StartStateWritten):
             self._writes += 1
 
     def written(self, purpose: Purpose, ok: bool, reason: str, now: Milliseconds) -> None:
         """Pass the result of a CIB write to the component that requested it."""
-        if not isinstance(purpose, NodesEntered):
+        if not isinstance(purpose, NodesEntered | StartStateWritten):
             self._writes -= 1
         if not ok:
             self._outbox.note(
@@ -731,6 +736,8 @@ class Coordinator:
                 self.private.written(purpose, "" if ok else reason)
             case CleanedUp():
                 self.clients.cleaned_up(purpose, ok, now)
+            case StartStateWritten(node):
+                self.execution.start_states.written(node, ok)
             case Upkeep() | NodesEntered():
                 pass
 

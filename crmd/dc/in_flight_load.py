@@ -15,6 +15,8 @@ class Load:
         """The number of operations in flight on each node's executor."""
         self.migrating: Counter[str] = Counter()
         """The number of live migrations in which each node takes part."""
+        self.limits: dict[str, int | None] = {}
+        """Each node's replacement for node-action-limit, if it has one."""
 
     def add(self, executor: str | None, migration: tuple[str, ...], sign: int = 1) -> None:
         """Update the counters of running actions.

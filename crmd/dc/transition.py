@@ -81,7 +81,7 @@ class Transition:
 
         `load` counts the running actions of all transitions, so that concurrency limits apply to their total.
         """
-        self._jobs_max = jobs_max(node_action_limit)
+        self._node_action_limit = node_action_limit
         self._outbox = outbox
         self._load = load if load is not None else Load()
         self.number = number
@@ -263,7 +263,7 @@ class Transition:
             return
         held: list[tuple[int, int]] = []
         for node, blocked in self._blocked.items():
-            for _ in range(min(len(blocked), self._jobs_max - self._load.jobs[node])):
+            for _ in range(min(len(blocked), self._free_slots(node))):
                 heapq.heappush(self._ready, heapq.heappop(blocked))
         while self._ready:
             entry = heapq.heappop(self._ready)
@@ -272,7 +272,7 @@ class Transition:
                 continue
             action = self._actions[identity]
             executor = _executor(action)
-            if executor is not None and self._load.jobs[executor] >= self._jobs_max:
+            if executor is not None and self._free_slots(executor) <= 0:
                 heapq.heappush(self._blocked.setdefault(executor, []), entry)
                 continue
             if self._throttled(action):
@@ -285,6 +285,10 @@ class Transition:
             self.over = True
             unfinished = sum(progress is not Progress.CONFIRMED for progress in self._progress.values())
             self._outbox.put(Completed(self.number, self.aborted, unfinished))
+
+    def _free_slots(self, node: str) -> int:
+        own = self._load.limits.get(node)
+        return jobs_max(self._node_action_limit if own is None else own) - self._load.jobs[node]
 
     def _throttled(self, action: Action) -> bool:
         if action.kind == PSEUDO_EVENT:

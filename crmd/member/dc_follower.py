@@ -38,6 +38,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.states import RECORDED
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Deaf, Member
+from ipc.node_options import StartState
 from ipc.time_units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
 
@@ -117,6 +118,11 @@ class Follower:
         """Whether the most recently joined DC supports private attributes."""
         self.dc_knows_remotes = False
         """Whether the most recently joined DC supports remote nodes."""
+        self.dc_applies_start_state = False
+        """Whether the most recently joined DC supports start states."""
+        self.start_state: StartState = ""
+        """The start state to report, until it is settled."""
+        self.action_limit: int | None = None
         self.met_quorum = False
         """Whether this controller has been part of a quorate partition since it started."""
         self.status: DcStatus | None = None
@@ -244,6 +250,8 @@ class Follower:
             self.recorded,
             self.deaf,
             self._connections.names(),
+            self.start_state,
+            self.action_limit,
         )
 
     def _is_held(self) -> bool:

@@ -69,6 +69,11 @@ class NodeDirectories:
         return self.run / "console.socket"
 
     @property
+    def start_state_pending(self) -> Path:
+        """The file that exists from the node's start until the CIB has its start state."""
+        return self.run / "start-state-pending"
+
+    @property
     def remote(self) -> Path:
         """The directory with the certificates and users of clients on other machines."""
         return self.config / "remote"

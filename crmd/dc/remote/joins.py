@@ -133,6 +133,7 @@ class RemoteJoins:
         unprobed = frozenset(each.resource for each in state.table.resources if each.unknown)
         self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
         self._routes.capabilities[node] = state.knows
+        self._execution.set_node_options(node, state)
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined through {member}", node=node)
         parts = bundle_node_mapping.by_node(node, state.table, state.unrecorded, state.in_flight)
@@ -158,7 +159,8 @@ class RemoteJoins:
             purpose = JoinRecorded(()) if returns else Upkeep("record the state of a remote node in the CIB")
             self._outbox.write(purpose, [*marks, *histories])
         self._execution.take_over(parts, state.table, now)
-        if returns or histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):
+        has_news = state.in_flight or state.stopping or state.start_state
+        if returns or histories or had_orders or has_news or (marks and before.in_ccm):
             self._execution.abort(f"{node} has joined", now)
         elif marks:
             self._execution.request_scheduler_run(now)

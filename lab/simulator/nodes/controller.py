@@ -48,7 +48,7 @@ from crmd.events import (
     WallClock,
 )
 from crmd.messages import ClientRequest, ClusterState
-from crmd.peer_messages import Term
+from crmd.peer_messages import StartStateSettled, Term
 from crmd.recorded.remote_connection_results import CONNECTION
 from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
@@ -108,6 +108,8 @@ class ControllerProcess(SimulatedProcess):
             node=machine.name,
             incarnation=machine.world.now + 1,
             uuid=f"{machine.name}-{self.pid}-{machine.world.seed:x}",
+            start_state=machine.start_state,
+            action_limit=machine.action_limit,
         )
         since_boot = settings.incarnation - machine.booted_at  # Like the daemon's clock, this restarts at boot.
         replica = machine.disk.make_replica(machine.name, since_boot, large=machine.cluster.scenario.large)
@@ -273,6 +275,8 @@ class ControllerProcess(SimulatedProcess):
             case ToClient():
                 for observer in self._observers:
                     observer.on_reply(self.node, effect.client, effect.reply)
+            case StartStateSettled():
+                self.machine.start_state = ""
             case StateChanged():
                 self._state_changed(effect.state)
             case SetTimer():

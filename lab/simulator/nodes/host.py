@@ -7,6 +7,7 @@ from typing import Protocol
 
 from crmd.messages import ClusterState
 from ipc.log.record import Note, render
+from ipc.node_options import StartState
 from lab.simulator.checks.suite import Invariants
 from lab.simulator.delays import Tempo
 from lab.simulator.disk import Disk
@@ -77,6 +78,9 @@ class Host(ABC):
         self.clock_error_ms = 0
         self.worker_deaths = 0
         """The number of upcoming scheduler runs in which the scheduler process crashes."""
+        self.start_state: StartState = ""
+        """The start state that the next controller or remote daemon reports."""
+        self.action_limit: int | None = None
         self._pids = 0
 
     def next_pid(self) -> int:

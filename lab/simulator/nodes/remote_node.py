@@ -117,7 +117,7 @@ class RemotedProcess(SimulatedSupervisor):
 
     def __init__(self, machine: SimulatedRemote) -> None:
         super().__init__(machine)
-        self.core = RemoteMachine(machine.lease)
+        self.core = RemoteMachine(machine.lease, machine.start_state, machine.action_limit)
         self._remote = machine
         self._incarnations = machine.generations
         self._incarnation = 0
