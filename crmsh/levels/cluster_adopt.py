@@ -21,6 +21,7 @@ from host.adoption import (
     heartbeat_control,
     migrated_node_attributes,
     ticket_transfer,
+    unmigrated_settings,
 )
 from host.adoption.config_conversion import our_cib
 from host.adoption.from_pacemaker import PacemakerCluster
@@ -151,11 +152,13 @@ def _print_migration_summary(session: ShellSession, theirs: PacemakerCluster) ->
         "secrets of this node": [*theirs.secrets],
         "granted tickets": ticket_transfer.granted(theirs.document),
         "settings for heartbeat.service": theirs.settings.lines(),
+        "node options": [f"{each.name}={each.value}" for each in theirs.settings.node_options],
     }.items():
         if names:
             session.out(f"{what}: {', '.join(names)}")
     doubts = [each.sentence() for each in (*reports, *check_units(root))]
     doubts += [*cib_secrets.missing(theirs.document, theirs.secrets), *theirs.settings.left]
+    doubts += unmigrated_settings.property_warnings(theirs.document)
     of_votes = () if theirs.keeps_corosync else theirs.corosync.of_votes
     doubts += [
         f"corosync.conf: {name} is not migrated, because Pacekeeper gives each node exactly one vote"
@@ -164,6 +167,8 @@ def _print_migration_summary(session: ShellSession, theirs: PacemakerCluster) ->
     for sentence in doubts:
         session.warning(sentence)
     session.out(_DIFFERENT_ON_COROSYNC if theirs.keeps_corosync else _DIFFERENT)
+    for line in unmigrated_settings.changed_defaults(theirs.document):
+        session.out(f"  {line}")
 
 
 def _roll_back(session: ShellSession) -> None:

@@ -147,6 +147,9 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
                 "use one address family per link in corosync.conf. An IPv4 address must be the first "
                 "address of its network interface",
             )
+    for option in theirs.settings.node_options:
+        if option.error:
+            yield Finding(option.error, "correct or remove this setting, which would keep Pacekeeper from starting")
     if not theirs.key:
         yield Finding(
             f"Corosync has no key file ({theirs.corosync.key_file}), from which the nodes must derive their shared key",

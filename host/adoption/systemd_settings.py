@@ -7,14 +7,18 @@ them. Sources: systemd.unit(5), systemd.exec(5).
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from glob import glob
 from pathlib import Path
 
 from msgspec import Struct
 
 from cib.document import Document
-from ipc import exit_codes
+from heartbeat.config.environment_file import Assignment, read_assignments
+from host.adoption.unmigrated_settings import PREFIXES, variable_warning
+from ipc import exit_codes, node_options
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from lrmd.classes.agent_class import read_text
@@ -39,9 +43,6 @@ _OF_UNIT = re.compile(r"RequiresMountsFor|(Condition|Assert)\w+")
 _OF_SERVICE = re.compile(r"Environment|EnvironmentFile|ExecStartPre|Limit[A-Z]+")
 _WITHOUT_EFFECT = ("Description", "Documentation")
 _OF_MANAGERS = re.compile(r"\b(corosync|pacemaker|heartbeat|sbd|pcsd)", re.IGNORECASE)
-_VARIABLE = re.compile(r"^\s*(?:export\s+)?(\w+)=", re.MULTILINE)
-_ASSIGNMENT = re.compile(r"""(?:^|\s)["']?(\w+)=""")
-_ITS_OWN = ("PCMK_", "VALGRIND")
 _KEEP = "PACEKEEPER_KEEP"
 """Lists the environment variables that are passed to agents. `heartbeat start` drops all others."""
 
@@ -55,6 +56,8 @@ class UnitSettings(Struct, frozen=True):
     unit: tuple[str, ...] = ()
     service: tuple[str, ...] = ()
     left: tuple[str, ...] = ()
+    node_options: tuple[Assignment, ...] = ()
+    """The `PCMK_` variables that keep their effect."""
 
     def lines(self) -> list[str]:
         """Return all systemd settings that are copied from the previous cluster software to `heartbeat.service`."""
@@ -91,15 +94,17 @@ def read_pacemaker_settings(cib: Document) -> UnitSettings:
         unit += _dependencies("After", starters.ordered_before(name), resources)
         for place, linked in starters.linked_to(name):
             unit += _dependencies(place.capitalize(), [linked], resources)
-    for path in ENVIRONMENTS:
-        variables = [name for name in _VARIABLE.findall(read_text(path)) if not name.startswith("VALGRIND")]
-        if its_own := [name for name in variables if name.startswith("PCMK_")]:
-            left.append(f"{path}: Pacekeeper ignores these Pacemaker settings: {', '.join(its_own)}")
-        if len(its_own) < len(variables):
-            service.append(f"EnvironmentFile=-{path}")
-    if names := sorted({name for line in service for name in _variables(line) if not name.startswith(_ITS_OWN)}):
+    files = [f"EnvironmentFile=-{path}" for path in ENVIRONMENTS]
+    # systemd applies files after Environment=, and the files of Pacemaker's unit before those of its drop-ins.
+    lines = sorted([*files, *service], key=lambda line: line.startswith("EnvironmentFile="))
+    variables = [each for line in lines for each in _variables(line)]
+    left += filter(None, map(variable_warning, variables))
+    service[:0] = [line for line in files if any(map(_is_needed, _variables(line)))]
+    needed = {each.name: each for each in variables if _is_needed(each)}
+    if names := sorted(needed.keys() - node_options.NAMES):
         service.append(f'Environment="{_KEEP}={" ".join(names)}"')
-    return UnitSettings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left))
+    options = tuple(needed[name] for name in node_options.NAMES if name in needed)
+    return UnitSettings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left), options)
 
 
 def read_heartbeat_settings(cib: Document) -> UnitSettings:
@@ -159,12 +164,22 @@ def _in_drop_ins(starters: UnitDependencies, unit: str) -> Iterator[tuple[Path, 
             yield from ((path, key, value) for key, value in settings_in(path))
 
 
-def _variables(line: str) -> list[str]:
-    """Return the names of the environment variables that a unit file line sets."""
+def _variables(line: str) -> list[Assignment]:
+    """Return the environment variables that a unit file line sets."""
     key, _, value = line.partition("=")
     if key == "EnvironmentFile":
-        return _VARIABLE.findall(read_text(Path(value.removeprefix("-"))))
-    return _ASSIGNMENT.findall(value) if key == "Environment" else []
+        return [each for file in sorted(glob(value.removeprefix("-"))) for each in read_assignments(Path(file))]
+    try:
+        words = shlex.split(value) if key == "Environment" else []
+    except ValueError:  # A quote is not closed.
+        words = value.split()
+    pairs = (word.partition("=") for word in words)
+    return [Assignment(_PACEMAKER, name, text) for name, equals, text in pairs if equals and name.isidentifier()]
+
+
+def _is_needed(variable: Assignment) -> bool:
+    """Return whether Pacekeeper or a resource agent uses a variable."""
+    return not variable.unread and (variable.name in node_options.NAMES or not variable.name.startswith(PREFIXES))
 
 
 def _is_transferable(key: str, value: str) -> bool:
