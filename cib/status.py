@@ -19,7 +19,7 @@ from cib.requests import Request
 from cib.tree.xml import serialise
 from cib.typed_views.change_events import Change, classify
 from cib.typed_views.transient_node_attributes import PRIVATE
-from cib.values.attribute_names import attribute_id
+from cib.values.attribute_names import attribute_id, transient_place
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
 from ipc.text.integer_parsing import is_signed_number
@@ -349,13 +349,13 @@ def move_node_state(document: Document, old: str, new: str) -> tuple[Request, ..
 
 def set_transient_attribute(node_id: str, name: str, value: str, *, private: bool = False) -> Request:
     """Set an attribute that is lost when the node restarts; `value++` and `value+=N` add to a present value."""
-    set_id = f"status-{node_id}"
+    kind, set_id, name = transient_place(node_id, name)
     pair = [("id", attribute_id(set_id, name)), ("name", name), ("value", value)]
     if private:
         pair.append((PRIVATE, "true"))
     return _into_status(
         f"{tag('node_state', [('id', node_id)])}>{tag('transient_attributes', [('id', node_id)])}>"
-        f"{tag('instance_attributes', [('id', set_id)])}>{tag('nvpair', pair)}/></instance_attributes>"
+        f"{tag(kind, [('id', set_id)])}>{tag('nvpair', pair)}/></{kind}>"
         "</transient_attributes></node_state>",
         score_update=True,
     )
@@ -363,14 +363,15 @@ def set_transient_attribute(node_id: str, name: str, value: str, *, private: boo
 
 def delete_transient_attribute(node_id: str, name: str) -> Request:
     """Return a request that deletes an attribute created by `set_transient_attribute`, if it exists."""
-    set_id = f"status-{node_id}"
-    path = f"{_node_path(node_id)}/transient_attributes[@id='{node_id}']/instance_attributes[@id='{set_id}']"
+    kind, set_id, name = transient_place(node_id, name)
+    path = f"{_node_path(node_id)}/transient_attributes[@id='{node_id}']/{kind}[@id='{set_id}']"
     return Request("delete", xpath=f"{path}/nvpair[@id='{attribute_id(set_id, name)}']")
 
 
 def delete_foreign_attribute(node_id: str, name: str) -> Request:
     """Return a request that deletes every transient attribute with this name on a node, regardless of its id."""
-    path = f"{_node_path(node_id)}/transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
+    kind, _, name = transient_place(node_id, name)
+    path = f"{_node_path(node_id)}/transient_attributes/{kind}/nvpair[@name={literal(name)}]"
     return Request("delete", xpath=path, multiple=True)
 
 

@@ -63,9 +63,11 @@ WAITING_VALUES = "waiting-values"
 """Capability: reports dampened values that the DC has not written yet (`Dampened`)."""
 SERVICE_RELOADS = "service-reloads"
 """Capability: reloads a running service on request (`ReloadResource`)."""
+TRANSIENT_UTILIZATION = "transient-utilization"
+"""Capability: stores transient attributes whose names begin with `#utilization:` as node capacity."""
 ABILITIES = (
     LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS, REMOTE_NODES, DRILLS,
-    WAITING_VALUES, SERVICE_RELOADS,
+    WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION,
 )  # fmt: skip
 """The capabilities added since release 0.1.
 

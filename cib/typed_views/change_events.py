@@ -14,6 +14,7 @@ from cib.patches.patch import Attributes, Create, Delete, Modify, Move, Patch, r
 from cib.patches.patch import Change as PatchChange
 from cib.tree.elements import attributes_of, split_path
 from cib.tree.xml import Element, elements, name_of
+from cib.values.attribute_names import transient_name
 from cib.values.scalars import leading_integer
 from ipc.text.integer_parsing import is_number
 
@@ -246,7 +247,8 @@ class _Classifier:
             yield operation_of(self._node(steps), _id_of(steps, "lrm_resource"), dict(attributes))
         elif name == "nvpair":
             values = dict(attributes)
-            yield AttributeChanged(self._node(steps), values.get("name", ""), values.get("value", ""))
+            attribute = transient_name(steps[-2][0], values.get("name", ""))
+            yield AttributeChanged(self._node(steps), attribute, values.get("value", ""))
         elif name == "node_state":
             interesting = tuple(pair for pair in changed if pair[0] not in _UNINTERESTING)
             if interesting:
@@ -268,9 +270,9 @@ class _Classifier:
         elif name == "lrm_rsc_op":
             yield OperationForgotten(node, _id_of(steps, "lrm_resource"), identity or "")
         elif name == "nvpair":
-            prefix = f"{_id_of(steps, 'instance_attributes')}-"
-            yield AttributeChanged(node, (identity or "").removeprefix(prefix), None)
-        elif name in ("transient_attributes", "instance_attributes"):
+            set_tag, set_id = steps[-2]
+            yield AttributeChanged(node, transient_name(set_tag, (identity or "").removeprefix(f"{set_id}-")), None)
+        elif name in ("transient_attributes", "instance_attributes", "utilization"):
             yield AttributesRemoved(node)
         elif name in ("tickets", "ticket_state"):
             yield TicketsChanged()

@@ -6,7 +6,15 @@ from collections.abc import Iterator
 
 from cib.document import Document
 from cib.tree.xml import Element
-from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, SHUTDOWN, attribute_id
+from cib.values.attribute_names import (
+    FAIL_COUNT,
+    LAST_FAILURE,
+    PROMOTION_SCORE,
+    SHUTDOWN,
+    attribute_id,
+    transient_name,
+    transient_place,
+)
 
 PRIVATE = "private"
 """Marks the nvpair of a private attribute. These are in the CIB only while some member cannot store them elsewhere."""
@@ -25,8 +33,9 @@ _NAMING = {
 def transient_values(document: Document, node_id: str, *, only_private: bool = False) -> dict[str, str]:
     """Return a node's transient attributes by name."""
     return {
-        pair.get("name", ""): pair.get("value", "")
-        for _, _, pair in _pairs(document, node_id)
+        prefix + pair.get("name", ""): pair.get("value", "")
+        for _, content, prefix in _sets(document, node_id)
+        for pair in content.iterchildren("nvpair")
         if not only_private or pair.get(PRIVATE)
     }
 
@@ -35,12 +44,13 @@ def foreign_names(document: Document, node_id: str) -> set[str]:
     """Return the names of a node's transient attributes whose XML ids differ from those that Pacekeeper would
     assign.
     """
-    set_id = f"status-{node_id}"
-    return {
-        pair.get("name", "")
-        for block, content, pair in _pairs(document, node_id)
-        if (block.get("id"), content.get("id")) != (node_id, set_id) or not _has_our_id(pair, set_id)
-    }
+    found: set[str] = set()
+    for block, content, prefix in _sets(document, node_id):
+        _, set_id, _ = transient_place(node_id, prefix)
+        is_ours = (block.get("id"), content.get("id")) == (node_id, set_id)
+        pairs = content.iterchildren("nvpair")
+        found.update(prefix + pair.get("name", "") for pair in pairs if not (is_ours and _has_our_id(pair, set_id)))
+    return found
 
 
 def _has_our_id(pair: Element, set_id: str) -> bool:
@@ -49,12 +59,12 @@ def _has_our_id(pair: Element, set_id: str) -> bool:
     return pair.get("id") == f"{set_id}-{name.replace('#', '.')}" or pair.get("id") == attribute_id(set_id, name)
 
 
-def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element, Element]]:
+def _sets(document: Document, node_id: str) -> Iterator[tuple[Element, Element, str]]:
+    """Yield the parent, the element and the name prefix of each set of transient attributes."""
     state = document.find(f"/cib/status/node_state[@id='{node_id}']")
     for block in () if state is None else state.iterchildren("transient_attributes"):
-        for content in block.iterchildren("instance_attributes"):
-            for pair in content.iterchildren("nvpair"):
-                yield block, content, pair
+        for content in block.iterchildren("instance_attributes", "utilization"):
+            yield block, content, transient_name(content.tag, "")
 
 
 def may_affect_scheduling(document: Document, name: str) -> bool:

@@ -29,6 +29,8 @@ UNFENCED = "#node-unfenced"
 DIGESTS_ALL, DIGESTS_SECURE = "#digests-all", "#digests-secure"
 """Digests of the device parameters with which the node was unfenced."""
 PROMOTION_SCORE = "master-"
+UTILIZATION = "#utilization:"
+"""The name prefix of a transient utilization attribute everywhere but in the CIB, which has a separate set for them."""
 
 
 def attribute_id(set_id: str, name: str) -> str:
@@ -36,6 +38,18 @@ def attribute_id(set_id: str, name: str) -> str:
     return "".join(
         [each if each.isascii() and (each.isalnum() or each in "_.-") else "." for each in f"{set_id}-{name}"]
     )
+
+
+def transient_place(node_id: str, name: str) -> tuple[str, str, str]:
+    """Return the tag and id of the set that stores a transient attribute, and the attribute's name in that set."""
+    if name.startswith(UTILIZATION):
+        return "utilization", f"status-utilization-{node_id}", name.removeprefix(UTILIZATION)
+    return "instance_attributes", f"status-{node_id}", name
+
+
+def transient_name(set_tag: object, name: str) -> str:
+    """Return the full name of the transient attribute that is stored as `name` in a set with this tag."""
+    return UTILIZATION + name if set_tag == "utilization" else name
 
 
 def base_name(resource: str) -> str:

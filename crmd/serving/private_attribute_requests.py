@@ -17,6 +17,7 @@ from cib.access.private_attributes import rights_to
 from cib.errors import CibError
 from cib.patches.patch import Patch
 from cib.typed_views.change_events import deleted_attributes
+from cib.values.attribute_names import UTILIZATION
 from crmd.events import ClientAsked, ToClient
 from crmd.member.dc_follower import Follower
 from crmd.member.membership import KnownMembership
@@ -156,6 +157,9 @@ class PrivateRequests:
             self._close(number, self._read(entry.request, entry.event.user))
             return
         request = replace(entry.request, node=self._cib.name_of(entry.request.node or self._me))
+        present = self._cib.transient(request.node)
+        if UTILIZATION + request.name in present and request.name not in present and not self._is_private(request):
+            request = replace(request, name=UTILIZATION + request.name)  # As in Pacemaker, -z is needed only once.
         if request.value is None and self._clients.is_node(request.node):
             self._kept.note_deleted(request.node, request.name)
         if entry.sent_in == NO_TERM and not self._is_private(request):

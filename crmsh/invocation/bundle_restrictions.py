@@ -22,7 +22,7 @@ PERMITTED = {
     "crm_master": _ATTRIBUTES,
     "crm_failcount": _ATTRIBUTES,
     "attrd_updater": "--name --update --update-both --update-delay --query --delete --refresh --delay --set --node "
-    "--all --lifetime --private --wait -S",
+    "--all --lifetime --private --wait --utilization -S",
     "crm_node": "--name --cluster-id --list --partition --quorum --name-for-id --corosync",
     "crm_resource": "--list --list-raw --list-operations --list-all-operations --query-xml --query-xml-raw --locate "
     "--constraints --stack --why --get-parameter --cleanup --refresh --resource --node --meta --utilization "

@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 import sys
 
-from cib.tree.xml import descendants
+from cib.values.attribute_names import UTILIZATION, transient_place
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
 from crmsh.invocation.cib_selection import acting_user, is_live, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
-from crmsh.tools.crm_attribute_arguments import ignore_positional_arguments
+from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positional_arguments, utilization_name
 from crmsh.tools.xpath_queries import elements_at, literal, named_node
+from ipc import exit_codes
 from manage.actions.nodes import Lifetime
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.tool_error import Failure
@@ -49,12 +50,13 @@ TOOL = Tool(
             "private", ("-p", "--private"), "keep a new attribute out of the CIB, so that it does not affect placement"
         ),
         Option("wait", ("-W", "--wait"), "ignored: the tool always waits for the update", REQUIRED, "WHERE"),
-        Option("utilization", ("-z", "--utilization"), ""),
+        Option(
+            "utilization", ("-z", "--utilization"), "select a utilization attribute; a permanent value overrides it"
+        ),
         Option("quiet", ("-q", "--quiet"), "print the value only"),
         Option("section", ("-S",), "accepted for compatibility and ignored; a section name after -S is also ignored"),
     ),
     words=True,
-    refused={"utilization": "utilization attributes are permanent: use 'crm_attribute --utilization'"},
 )
 NO_SUCH, UNSAFE = 105, 107
 WAITS = ("no", "local", "cluster")
@@ -72,6 +74,11 @@ def _answer(call: ToolCall) -> int:
         raise UsageError(f"Invalid value '{given.get('wait')}' for --wait, expected {', '.join(WAITS)}")
     if given.get("lifetime", "reboot") not in ("reboot", "forever"):
         raise UsageError(f"Invalid value '{given.get('lifetime')}' for --lifetime, expected reboot or forever")
+    if given.has("utilization") and (given.has("private") or given.get("lifetime") == "forever"):
+        raise UsageError(
+            "--utilization cannot be combined with --private or --lifetime=forever; "
+            "for a permanent value, use 'crm_attribute --utilization'"
+        )
     # The last command wins: fence agents pass -Q before -U.
     command = next((key for key, _ in reversed(given.given) if key in _COMMANDS), "query")
     changes = command != "query"
@@ -95,9 +102,9 @@ def _answer(call: ToolCall) -> int:
         dampen_ms = _delay_ms(given.get("delay"))
         for name in names:
             client.update_attribute(
-                name,
+                utilization_name(name, client) if given.has("utilization") else name,
                 value,
-                node=given.get("node"),
+                node=attribute_node(given.get("node")),
                 lifetime=lifetime,
                 set_name=given.get("set"),
                 dampen_ms=dampen_ms,
@@ -115,7 +122,7 @@ def _delay_ms(text: str) -> int:
 
 def _target_node(call: ToolCall, client: Client) -> str:
     """Return the name of the target node, by default the local node. Raise Failure if it is unknown."""
-    node = call.given.get("node")
+    node = attribute_node(call.given.get("node"))
     return named_node(client, node) if node else client.state().node
 
 
@@ -134,8 +141,10 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
         ) from None
     node = _target_node(call, client)
     known = client.attributes_in_memory(node)
-    names = [name for _, name, _ in (*known.values, *known.waiting)]
-    pairs = elements_at(client, f"{_states(node)}/transient_attributes/instance_attributes/nvpair", "nvpair")
+    wanted = "utilization" if call.given.has("utilization") else "instance_attributes"
+    places = (transient_place(node, name) for _, name, _ in (*known.values, *known.waiting))
+    names = [name for kind, _, name in places if kind == wanted]
+    pairs = elements_at(client, f"{_states(node)}/transient_attributes/{wanted}/nvpair", "nvpair")
     names += [pair.get("name", "") for pair in pairs]
     found = [name for name in dict.fromkeys(names) if pattern.search(name)]
     if not found:
@@ -146,11 +155,15 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
 def _query(call: ToolCall, client: Client) -> int:
     name = call.given.get("name")
     node = "" if call.given.has("all") else _target_node(call, client)
-    values = _values(client, node, name)
-    if node and not values and _values(client, "", name):
+    names = [UTILIZATION + name] if call.given.has("utilization") else [name, UTILIZATION + name]
+    values: dict[str, str] = {}
+    for each in names:
+        if not any(values.values()):
+            values |= _values(client, node, each)
+    if node and not values and any(_values(client, "", each) for each in names):
         values = {node: ""}  # agents treat an error as a cluster failure, and an empty value as unset
     if not values:
-        raise Failure(NO_SUCH, f"Could not query value of {name}: attribute does not exist")
+        raise Failure(exit_codes.CONFIG, f"Could not query value of {name}: attribute does not exist")
     for host, value in values.items():
         if call.as_xml:
             call.root.add("attribute", name=name, value=value, host=host)
@@ -173,12 +186,13 @@ def _values(client: Client, node: str, name: str) -> dict[str, str]:
 
 def _in_status(client: Client, node: str, name: str) -> dict[str, str]:
     """Return an attribute's value on each node, as stored in the CIB."""
-    pair = f"transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
+    kind, _, name = transient_place(node, name)
+    pair = f"transient_attributes/{kind}/nvpair[@name={literal(name)}]"
     return {
         state.get("uname", ""): found.get("value", "")
         for state in elements_at(client, f"{_states(node)}[{pair}]", "node_state")
-        for found in descendants(state)
-        if found.tag == "nvpair" and found.get("name") == name
+        for found in state.iterfind(f"transient_attributes/{kind}/nvpair")
+        if found.get("name") == name
     }
 
 

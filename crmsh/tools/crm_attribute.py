@@ -21,12 +21,14 @@ from crmsh.tools.crm_attribute_arguments import (
     OPTIONS,
     REFUSED,
     AttributeRequest,
+    attribute_node,
     for_attribute,
     for_failcount,
     for_master,
     for_standby,
     ignore_positional_arguments,
     print_value,
+    utilization_name,
 )
 from crmsh.tools.crm_resource_cleanup import check_known, cleaned_up
 from crmsh.tools.xpath_queries import named_node
@@ -83,6 +85,7 @@ def main_master(argv: list[str] | None = None) -> int:
 def _execute(call: ToolCall, wanted: AttributeRequest) -> int:
     backend = open_backend()
     ignore_positional_arguments(call, call.given.words, lambda: backend)
+    wanted.node = attribute_node(wanted.node)
     if wanted.value is None and not wanted.delete:
         _print(call, wanted, backend)
     elif wanted.section in _SET_TAGS:
@@ -252,6 +255,8 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
     for old in meant:
         name = wanted.name if old is None else old.get("name", "")
         value = None if wanted.delete else _new_value(None if old is None else old.get("value"), wanted.value or "")
+        if lifetime == "reboot" and wanted.tag == "utilization":
+            name = utilization_name(name, backend.client() if backend.live else None)
         if lifetime == "reboot" or (backend.live and wanted.tag == "instance_attributes"):
             change_attribute(backend, node, name, value, lifetime, wanted.set_id)
         else:

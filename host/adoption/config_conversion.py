@@ -16,6 +16,7 @@ from cib.operations import apply_requests
 from cib.property_requests import set_node_attribute, set_property
 from cib.requests import Request
 from cib.typed_views.status_view import transient_attributes
+from cib.values.attribute_names import UTILIZATION
 from cib.values.other_manager_attribute import OTHER_MANAGER, to_text
 from heartbeat.ip_addresses import is_ipv6, is_loopback, parsed, zone_of
 from host.adoption import pacemaker_maintenance
@@ -66,7 +67,11 @@ def without_option(name: str) -> Request:
 def transferable_attributes(document: Document, node_id: str) -> dict[str, str]:
     """Return the transient attributes that agents have set on a node, such as promotion scores."""
     found = transient_attributes(document, node_id)
-    return {name: value for name, value in found.items() if not name.startswith(_NOT_TRANSFERRED)}
+    return {
+        name: value
+        for name, value in found.items()
+        if name.startswith(UTILIZATION) or not name.startswith(_NOT_TRANSFERRED)
+    }
 
 
 def our_authkeys(key: bytes, cluster_name: str) -> str:

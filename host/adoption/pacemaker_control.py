@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from cib.document import Document
+from cib.values.attribute_names import UTILIZATION
 from cib.values.scalars import is_false
 from host.adoption import pacemaker_maintenance
 from host.adoption.preflight import Sbd
@@ -62,7 +63,11 @@ def delete_option(name: str) -> None:
 
 def set_transient_attribute(name: str, value: str) -> None:
     """Set a transient attribute of this node in Pacemaker. Raises Failure."""
-    _tool("attrd_updater", "--name", name, "--update", value)
+    if name.startswith(UTILIZATION):
+        # attrd_updater has no --utilization before Pacemaker 2.1.6.
+        _tool("crm_attribute", "-z", "--type", "status", "--name", name.removeprefix(UTILIZATION), "--update", value)
+    else:
+        _tool("attrd_updater", "--name", name, "--update", value)
 
 
 def wait_until_idle() -> None:

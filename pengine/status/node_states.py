@@ -24,9 +24,7 @@ def read_node_state(cluster: Cluster, status: NodeStatus) -> None:
     node.status_attributes = status.attributes
     if node.is_remote_kind:
         return  # a remote node's state is derived later from the history of its connection
-    node.attributes.update(evaluate(status.transient, cluster.context))
-    for name, value in utilization_of(status.utilization, cluster).items():
-        node.utilization.setdefault(name, value)
+    _read_transient(cluster, node, status)
     node.unclean = False
     node.seen = True
     node.standby = is_true(node.attributes.get("standby"))
@@ -41,6 +39,12 @@ def read_node_state(cluster: Cluster, status: NodeStatus) -> None:
         node.score = MINUS_INFINITY
     if node.online and cluster.quorum_policy == "fence" and not cluster.quorate:
         fence_node(cluster, node, "cluster does not have quorum")
+
+
+def _read_transient(cluster: Cluster, node: Node, status: NodeStatus) -> None:
+    node.attributes.update(evaluate(status.transient, cluster.context))
+    for name, value in utilization_of(status.utilization, cluster).items():
+        node.utilization.setdefault(name, value)
 
 
 def shutdown_requested(node: Node) -> bool:
@@ -187,7 +191,7 @@ def read_remote_attributes(cluster: Cluster, node: Node) -> None:
     if not node.reset:
         node.unclean = False
         node.seen = True
-    node.attributes.update(evaluate(status.transient, cluster.context))
+    _read_transient(cluster, node, status)
     if shutdown_requested(node):
         node.shutdown = True
     if is_true(node.attributes.get("standby")):

@@ -139,7 +139,7 @@ def test_private_attributes_are_in_the_cib_only_while_a_released_member_is_onlin
         nodes.start("node2", seen_by="node1")
         nodes.do("node1", "heartbeat stop")
         nodes.start("node1", seen_by="node2")
-        assert (nodes.do("node1", "crmadmin -D -q"), nodes.code("node1", "attrd_updater -n lsn -Q")) == ("node2", 105)
+        assert (nodes.do("node1", "crmadmin -D -q"), nodes.code("node1", "attrd_updater -n lsn -Q")) == ("node2", 78)
         nodes.do("node1", "attrd_updater -p -n lsn -U 3")
         nodes.lab.wait_for("the DC reads it", lambda: not nodes.code("node2", "attrd_updater -n lsn -N node1 -Q"))
         nodes.do("node2", "heartbeat stop")
@@ -174,7 +174,7 @@ def test_attribute_tools_print_the_output_that_agents_expect(tmp_path: Path) -> 
             ("attrd_updater -n b -U 1; attrd_updater -n b -U 2 -d 1h; attrd_updater -n b -Qq", "2"),
             ("crm_attribute -l reboot -n b -Gq", "1"),
             ("attrd_updater -p -n evacuate -Q -N node2 -U yes; attrd_updater -n evacuate -Qq -N node2", "yes"),
-            ("attrd_updater -n never -Q 2>/dev/null || echo $?", "105"),
+            ("attrd_updater -n never -Q 2>/dev/null || echo $?", "78"),
             ("crm_attribute -t status -N node9 -n terminate -v true 2>/dev/null || echo $?", "105"),
             ("crm_standby -G -N node9 2>/dev/null || echo $?", "105"),
             ("crm_attribute -l reboot -n t -v 1; crm_attribute -l reboot -n t -D", ""),

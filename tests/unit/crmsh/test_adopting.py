@@ -9,7 +9,11 @@ import pytest
 from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
+from cib.property_requests import set_property
+from cib.requests import Request
+from cib.status import set_transient_attribute
 from cib.values.other_manager_attribute import OTHER_MANAGER, from_text
+from crmsh.levels.cluster_adopt import _print_migration_summary
 from crmsh.levels.confirmations import require_live_cib
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
@@ -298,19 +302,59 @@ def test_pacemaker_unit_overrides_are_carried_over_or_reported(unit_files):
         "corosync.service.d/disks.conf": "[Unit]\nRequiresMountsFor=/srv\n",
         "multipathd.service": "[Unit]\nBefore=pacemaker.service\n",
         "web.service": "[Unit]\nBefore=pacemaker.service\n",
-        "default": "# PCMK_debug=no\nPCMK_node_start_state=standby\nhttps_proxy=x\n",
+        "default": "# PCMK_debug=no\nPCMK_logfile=none\nhttps_proxy=x\n",
     }.items():
         (unit_files / name).parent.mkdir(exist_ok=True)
         (unit_files / name).write_text(text)
     found = systemd_settings.read_pacemaker_settings(theirs(WEB))
     assert found.unit == ("RequiresMountsFor=/srv", "After=sap.service", "After=multipathd.service")
     assert found.service == (
-        "LimitNOFILE=9",
         f"EnvironmentFile=-{unit_files}/default",
+        "LimitNOFILE=9",
         'Environment="PACEKEEPER_KEEP=https_proxy"',
     )
-    for notice, setting in zip(found.left, ("TimeoutStopSec=", "ExecStartPre=", "PCMK_node_start_state"), strict=True):
+    for notice, setting in zip(found.left, ("TimeoutStopSec=", "ExecStartPre=", "PCMK_logfile"), strict=True):
         assert setting in notice
+
+
+@pytest.mark.slow
+def test_preview_names_every_variable_and_ineffective_property(unit_files):
+    (unit_files / "default").write_text('PCMK_panic_action="off"\nPCMK_new=1\nexport PCMK_debug=1\nHA_fail_fast=1\n')
+    (unit_files / "more").write_text("PCMK_blackbox=yes\n")
+    (unit_files / "pacemaker.service.d").mkdir()
+    (unit_files / "pacemaker.service.d/own.conf").write_text(
+        f'[Service]\nEnvironment=PCMK_panic_action=crash "PCMK_stderr=a b"\nEnvironmentFile={unit_files}/more\n'
+    )
+    document, lines = theirs(), []
+    properties = ("load-threshold", "crmd-integration-timeout", "no-such-property")
+    nightly = (
+        b'<cluster_property_set id="nightly"><rule id="r" score="0"><date_expression id="e" operation="gt" '
+        b'start="2020-01-01"/></rule><nvpair id="n" name="transition-delay" value="5"/></cluster_property_set>'
+    )
+    requests = [set_property(name, "50%" if "load" in name else "5") for name in properties]
+    apply_requests(document, [*requests, Request("create", "crm_config", xml=nightly)])
+    settings = systemd_settings.read_pacemaker_settings(document)
+    cluster = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "conf"), b"key", document, settings=settings)
+    _print_migration_summary(SimpleNamespace(out=lines.append, warning=lines.append), cluster)
+    assert "node options: PCMK_panic_action=off" in lines
+    variables = ("default:2: PCMK_new is", "PCMK_debug has no", "HA_fail_fast is", "PCMK_blackbox is", "PCMK_stderr is")
+    for text in (*variables, *properties, "nightly has a rule", "fencing-reaction defaults to panic"):
+        assert text in "\n".join(lines)
+
+
+def test_invalid_node_option_blocks_the_migration(unit_files, monkeypatch):
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "sbd", lambda: None)
+    (unit_files / "default").write_text("PCMK_node_start_state=stanby\n")
+    settings = systemd_settings.read_pacemaker_settings(theirs())
+    assert settings.service == (f"EnvironmentFile=-{unit_files}/default",)
+    cluster = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "conf"), b"key", theirs(), settings=settings)
+    assert any("default:1: invalid" in each.text for each in from_pacemaker.migration_objections(cluster))
+
+
+def test_transient_utilization_is_migrated():
+    apply_requests(document := theirs(), [set_transient_attribute("1", "#utilization:cpu", "4")])
+    saved = nodes(Document.from_bytes(our_cib(document)))[0].attributes[OTHER_MANAGER]
+    assert from_text(saved) == {"master-db": "10", "#utilization:cpu": "4"}
 
 
 def test_unit_rollback_uses_only_commands_that_the_service_manager_supports(unit_files):
