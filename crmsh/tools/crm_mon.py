@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
 from io import StringIO
 from typing import TYPE_CHECKING, TextIO
@@ -27,16 +28,17 @@ from manage.status.reader import read_status
 from manage.status.text import render_text
 
 if TYPE_CHECKING:
-    from crmsh.tools import crm_mon_daemon, crm_mon_live
+    from crmsh.tools import crm_mon_agent, crm_mon_daemon, crm_mon_live
     from manage.status import json_html_output, service_status, xml_output
 else:
     json_html_output = on_demand("manage.status.json_html_output")
     service_status = on_demand("manage.status.service_status")
     xml_output = on_demand("manage.status.xml_output")
+    crm_mon_agent = on_demand("crmsh.tools.crm_mon_agent")
     crm_mon_daemon = on_demand("crmsh.tools.crm_mon_daemon")
     crm_mon_live = on_demand("crmsh.tools.crm_mon_live")
 
-_D, _S = "Display", "Sections"
+_D, _S, _N = "Display", "Sections", "Notifications"
 TOOL = Tool(
     "crm_mon",
     "show the cluster status",
@@ -80,17 +82,14 @@ TOOL = Tool(
                section=_D),
         Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the process id to FILE", REQUIRED, "FILE",
                section=_D),
-        Option("watch-fencing", ("-W", "--watch-fencing"), ""),
-        Option("external-agent", ("-E", "--external-agent"), "", REQUIRED, "AGENT"),
-        Option("external-recipient", ("-e", "--external-recipient"), "", REQUIRED, "RECIPIENT"),
+        Option("external-agent", ("-E", "--external-agent"), "run this program for each operation result", REQUIRED,
+               "FILE", section=_N),
+        Option("external-recipient", ("-e", "--external-recipient"), "pass TEXT to it in CRM_notify_recipient",
+               REQUIRED, "TEXT", section=_N),
+        Option("watch-fencing", ("-W", "--watch-fencing"), "run it for each fencing too", section=_N),
     ),
     formats=("text", "xml", "html", "json", "console", "none"),
     words=True,
-    refused={
-        "watch-fencing": "configure an alert (crm configure alert) to be notified of fencing",
-        "external-agent": "configure an alert (crm configure alert) instead",
-        "external-recipient": "configure an alert with a recipient instead",
-    },
 )  # fmt: skip
 
 
@@ -123,7 +122,7 @@ def status_document(arguments: list[str], backend: Backend) -> json_html_output.
     """Return the status that these options select. Raises Failure or CibError."""
     try:
         given = parse(TOOL.options, arguments)
-        others = ("simple", "as-xml", "as-html", "html-cgi", "daemonize", "output-to", "xml-file", *TOOL.refused)
+        others = ("simple", "as-xml", "as-html", "html-cgi", "daemonize", "output-to", "xml-file", "external-agent")
         if given.get("output-as", "json") != "json" or any(map(given.has, others)):
             raise UsageError("an argument selects another input or output; omit that argument or --json")
         options, live = _sections(given, "json"), query_controller_status(backend)
@@ -150,7 +149,7 @@ def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
 def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     given = call.given
     if given.has("daemonize"):
-        return crm_mon_daemon.daemonize(given, TOOL.options, main)
+        return crm_mon_daemon.daemonize(given, TOOL.options, main, _notifier(given, backend))
     if given.has("as-xml"):
         call.form = "xml"
     elif given.has("as-html") or given.has("html-cgi"):
@@ -162,12 +161,19 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     if not backend.live:
         show_options.sections -= {"unserved"} - _asked_for(given)
     simple = given.has("simple")
+    if simple and call.as_xml:
+        raise UsageError("--simple-status cannot be combined with XML output")
     # Only text output is refreshed continuously. Structured formats are printed once.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
         return crm_mon_live.watch(
-            backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout
+            backend,
+            lambda data, parts: _rendered(call, data, show_options, parts, colours),
+            sys.stdout,
+            _notifier(given, backend),
         )
+    if given.has("external-agent"):
+        call.warn("crm_mon: warning: --external-agent has no effect on a single status report; add --daemonize")
     text = _rendered(call, backend.parsed(), show_options, query_controller_status(backend), colours)
     target = given.get("as-html", "-")
     if target == "-":
@@ -179,6 +185,16 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
         except OSError as error:
             raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {target}: {error.strerror}") from None
     return _simple_code(text) if simple else exit_codes.OK
+
+
+def _notifier(given: Parsed, backend: Backend) -> Callable[[], None]:
+    """Return the function that starts the notifications of --external-agent, if that option is given."""
+    if not given.has("external-agent"):
+        return lambda: None
+    if not backend.live:
+        raise UsageError("--external-agent requires a running cluster, but a CIB file is selected")
+    need_own_process()
+    return crm_mon_agent.ExternalAgent(given).start
 
 
 def _sections(given: Parsed, form: str) -> ShowOptions:

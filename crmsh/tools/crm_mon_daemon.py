@@ -14,24 +14,27 @@ from manage.common.option_parser import Option, Parsed, UsageError
 from manage.common.tool_error import Failure
 
 USUAL_INTERVAL = "5s"
-_OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once")
+_OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once", "external-agent", "external-recipient")
 
 
-def daemonize(given: Parsed, options: tuple[Option, ...], write: Callable[[list[str]], int]) -> int:
+def daemonize(
+    given: Parsed, options: tuple[Option, ...], write: Callable[[list[str]], int], start_threads: Callable[[], None]
+) -> int:
     """Fork the background process and write its PID file. `write` runs `crm_mon` with the given arguments."""
     target = given.get("as-html") or given.get("output-to")
-    if target in ("", "-"):
-        raise UsageError("--daemonize requires --output-to=FILE")
+    target = "" if target == "-" else target
+    if not target and not given.has("external-agent"):
+        raise UsageError("--daemonize requires --output-to=FILE or --external-agent")
     interval_s = max(seconds(given.get("interval", USUAL_INTERVAL), "--interval"), 1)
     need_own_process()
     note = Path(given.get("pid-file")) if given.get("pid-file") else None
-    if note is not None and _is_running(note, target):
+    if note is not None and _is_running(note, (target, given.get("external-agent"))):
         return exit_codes.OK  # an agent's start action must be idempotent
     new = f"{target}.{os.getpid()}"
     arguments = [*_repeated(given, options), "--one-shot", f"--output-to={new}"]
     process = os.fork()
     if not process:
-        _write_forever(lambda: write(arguments), new, target, interval_s)
+        _write_forever(lambda: write(arguments), new, target, interval_s, start_threads)
     if note is not None:
         try:
             note.write_text(f"{process:>10}\n", encoding="ascii")
@@ -41,11 +44,11 @@ def daemonize(given: Parsed, options: tuple[Option, ...], write: Callable[[list[
     return exit_codes.OK
 
 
-def _is_running(note: Path, target: str) -> bool:
+def _is_running(note: Path, files: tuple[str, str]) -> bool:
     """Return whether the PID file `note` belongs to a running crm_mon.
 
-    Raise Failure if that crm_mon writes to an output file other than `target`, because a second instance would
-    overwrite the PID file.
+    Raise Failure if that crm_mon has another output file or external agent than `files`, because a second instance
+    would overwrite the PID file.
     """
     try:
         with note.open("rb") as file:
@@ -55,10 +58,10 @@ def _is_running(note: Path, target: str) -> bool:
         return False
     if b"crm_mon" not in line:
         return False
-    if os.fsencode(target) + b"\0" not in line:
+    if missing := [file for file in files if os.fsencode(file) + b"\0" not in line]:
         raise Failure(
             exit_codes.ERROR,
-            f"{note}: crm_mon is already running as process {process}, with an output file other than {target}",
+            f"{note}: crm_mon is already running as process {process}, but does not use {missing[0]}",
         )
     return True
 
@@ -69,15 +72,18 @@ def _repeated(given: Parsed, options: tuple[Option, ...]) -> list[str]:
     return [*said, *(["--output-as=html"] if given.has("as-html") else [])]
 
 
-def _write_forever(write: Callable[[], int], new: str, target: str, interval_s: float) -> None:
+def _write_forever(
+    write: Callable[[], int], new: str, target: str, interval_s: float, start_threads: Callable[[], None]
+) -> None:
     """Rewrite the status file until killed. The file is left unchanged while the cluster is unreachable."""
     try:
         os.setsid()
         nowhere = os.open(os.devnull, os.O_RDWR)
         for stream in range(3):
             os.dup2(nowhere, stream)
+        start_threads()
         while True:
-            if write() == exit_codes.OK:
+            if target and write() == exit_codes.OK:
                 os.replace(new, target)
             time.sleep(interval_s)
     finally:

@@ -68,7 +68,7 @@ class WatchedDocument:
         return self._document.to_compact_bytes()
 
 
-def watch(backend: Backend, render: Render, out: TextIO) -> int:
+def watch(backend: Backend, render: Render, out: TextIO, start_threads: Callable[[], None] = lambda: None) -> int:
     """Display the status until the user presses q or Ctrl-C, or the connection to the cluster is lost."""
     document = WatchedDocument()
     lock = threading.Lock()
@@ -93,6 +93,7 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
     try:
         with _on_resize(changed.set), _on_quit_key(leave):
             threading.Thread(target=follow, daemon=True).start()
+            start_threads()
             under_way, fencing = False, []
             while True:
                 news = changed.wait(TICK_S if under_way else QUIET_TICK_S)
