@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
+from contextlib import redirect_stderr, redirect_stdout
+from io import StringIO
 
 from crmsh.invocation.cib_selection import open_backend, reject_on_trial_copy
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
@@ -17,13 +20,14 @@ from manage.actions.secrets import Secret, stored_secrets
 from manage.cib_backend import Backend
 from manage.common.option_parser import Option, UsageError
 from manage.common.tool_error import Failure
+from manage.common.xml_result import NOT_IN_XML
 
 TOOL = Tool(
     "cibsecret",
     "store sensitive parameter values outside the CIB",
     (Option("no-cib", ("-C",), "with set, get, check and delete: use only the secret files, not the CIB"),),
     usage="[-C] COMMAND [RSC PARAM [VALUE]]",
-    formats=("text",),
+    is_private=True,
     words=True,
     notes="""
 Commands:
@@ -47,6 +51,22 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _answer(call: ToolCall) -> int:
+    if not call.as_xml:
+        return _execute(call)
+    # The XML output repeats the command line, and is often logged.
+    call.arguments = ["******" if word in call.given.words[3:] else word for word in call.arguments]
+    out, err = StringIO(), StringIO()
+    with redirect_stdout(out), redirect_stderr(err):
+        code = _execute(call)
+    call.errors += err.getvalue().splitlines()
+    if call.given.words[0] == "get" and re.search(f"\r|{NOT_IN_XML}", out.getvalue()):
+        raise Failure(exit_codes.DATA_ERROR, "the secret contains control characters; omit --output-as=xml to read it")
+    if out.getvalue():
+        call.root.add("command", code=code).add("output", out.getvalue().removesuffix("\n"), source="stdout")
+    return code
+
+
+def _execute(call: ToolCall) -> int:
     words, no_cib = call.given.words, call.given.has("no-cib")
     if not words or len(words) not in _WORDS.get(words[0], ()):
         raise UsageError(
@@ -62,13 +82,13 @@ def _answer(call: ToolCall) -> int:
     command, resource, name, *value = words
     of = Secret(resource, name)
     if no_cib:
-        return _without_cib(call, command, of, value, nodes)
+        return _without_cib(command, of, value, nodes)
     known = _in_cib(backend, of)
     _refuse(command, of, known, value)
     if command == "delete" and known != MARK:
         return _delete_plain(backend, of, nodes)
     if command == "get":
-        call.print_text(f"{of.read()}\n")
+        sys.stdout.write(f"{of.read()}\n")
         return exit_codes.OK
     if command == "check":
         return _check(of, nodes)
@@ -104,9 +124,9 @@ def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> No
         raise Failure(exit_codes.EXISTS, f"{what} is already stored as a secret")
 
 
-def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
+def _without_cib(command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
     if command == "get":
-        call.print_text(f"{of.read()}\n")
+        sys.stdout.write(f"{of.read()}\n")
         return exit_codes.OK
     if command == "check":
         return _check(of, nodes)

@@ -6,9 +6,11 @@ import os
 import sys
 
 from crmd.client import Client
+from crmd.messages import ClusterState
 from crmsh.invocation.cib_selection import acting_user, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
 from crmsh.tools.xpath_queries import elements_at
+from ipc.text.integer_parsing import is_number
 from manage.actions.cleanup_targets import remove_node_everywhere
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.tool_error import Failure
@@ -46,62 +48,56 @@ def _answer(call: ToolCall) -> int:
         raise UsageError("Must supply a command option: -n, -i, -l, -p, -q, -N ID or -R NAME")
     command = chosen[-1]
     # Agents often ask for the local node name. The executor provides it in the environment, which saves a query.
-    if command == "name" and (name := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):  # noqa: SIM112
-        _print_name(call, name)
+    own = os.environ.get("OCF_RESKEY_CRM_meta_on_node", "") if command == "name" else ""  # noqa: SIM112
+    if own and not call.as_xml:
+        call.print_text(f"{own}\n")
         return 0
     if command == "remove":
         return _remove(call)
     with Client.connect(user=acting_user()) as client:
-        if command in ("list", "name-for-id", "cluster-id"):
-            return _from_nodes(command, call, client)
         state = client.state()
-        if command == "name":
-            _print_name(call, state.node)
-        elif command == "quorum":
-            if call.as_xml:
-                call.root.add("cluster-info", quorum=state.quorate)
+        if command == "quorum":
+            call.root.add("cluster-info", quorum=state.quorate)
             call.print_text(f"{int(state.quorate)}\n")
+        elif command in ("name", "partition") and not call.as_xml:
+            call.print_text(f"{state.node if command == 'name' else ' '.join(state.members)}\n")
         else:
-            if call.as_xml:
-                listed = call.root.add("nodes")
-                for member in state.members:
-                    listed.add("node", name=member, state="member")
-            call.print_text(" ".join(state.members) + "\n")
+            _from_nodes(command, call, client, state, own or state.node)
     return 0
 
 
-def _print_name(call: ToolCall, name: str) -> None:
-    if call.as_xml:
-        call.root.add("node-info", uname=name)
-    call.print_text(f"{name}\n")
-
-
-def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
+def _from_nodes(command: str, call: ToolCall, client: Client, state: ClusterState, own: str) -> None:
     wanted = call.given.get("name-for-id")
-    listed_nodes = elements_at(client, "/cib/configuration/nodes/node", "node", no_children=True)
-    state = client.state()
+    entries = elements_at(client, "/cib/configuration/nodes/node", "node", no_children=True)
     of_ring = {name: str(number) for name, number in state.node_ids}
-    nodes = [(of_ring.get(node.get("uname", ""), node.get("id", "")), node.get("uname", "")) for node in listed_nodes]
-    if command == "list":
-        listed = call.root.add("nodes") if call.as_xml else None
-        remote = {node.get("uname") for node in listed_nodes if node.get("type") == "remote"}
-        for identifier, name in (node for node in nodes if node[1] not in remote):
-            condition = "member" if name in state.members else "lost"
-            if listed is not None:
-                listed.add("node", id=identifier, name=name, state=condition)
-            call.print_text(f"{identifier} {name} {condition}\n")
-        return 0
-    if command == "cluster-id":
-        found = [node for node in nodes if node[1] == state.node]
-    else:
-        found = [node for node in nodes if wanted in node]
-    if not found:
+    ids = {node.get("uname", ""): of_ring.get(node.get("uname", ""), node.get("id", "")) for node in entries}
+    if command in ("list", "partition"):
+        voters = [node.get("uname", "") for node in entries if node.get("type") != "remote"]
+        _print_nodes(
+            call, {name: ids.get(name, "") for name in (voters if command == "list" else state.members)}, state
+        )
+        return
+    if command == "name-for-id":
+        own = next((name for name in ids if wanted in (ids[name], name)), "")
+    if own not in ids and command != "name":
         raise Failure(NO_SUCH, f"{f'Node {wanted}' if wanted else 'This node'} is not known to the cluster")
-    identifier, name = found[0]
-    if call.as_xml:
-        call.root.add("node-info", nodeid=identifier, uname=name)
-    call.print_text(f"{identifier if command == 'cluster-id' else name}\n")
-    return 0
+    call.root.add("node-info", nodeid=_numeric(ids.get(own, "")), uname=own)
+    call.print_text(f"{ids[own] if command == 'cluster-id' else own}\n")
+
+
+def _print_nodes(call: ToolCall, ids: dict[str, str], state: ClusterState) -> None:
+    if not ids:
+        return
+    listed = call.root.add("nodes")
+    for name, identifier in ids.items():
+        condition = "member" if name in state.members else "lost"
+        listed.add("node", id=_numeric(identifier), name=name, state=condition)
+        call.print_text(f"{identifier} {name} {condition}\n")
+
+
+def _numeric(identifier: str) -> str:
+    """Return a node id for XML output, whose schema requires a number. As in Pacemaker, 0 means that there is none."""
+    return identifier if is_number(identifier) else "0"
 
 
 def _remove(call: ToolCall) -> int:

@@ -9,7 +9,8 @@ from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, need_own_process, run
 from host.joining import node_service_control
 from ipc import exit_codes
-from manage.common.option_parser import FEATURES, REQUIRED, VERSION_LINE, Option, UsageError
+from ipc.version import VERSION
+from manage.common.option_parser import FEATURES, FOLLOWED_RELEASE, REQUIRED, VERSION_LINE, Option, UsageError
 
 TOOL = Tool(
     "pacemakerd",
@@ -21,10 +22,9 @@ TOOL = Tool(
         Option("standby", ("-s", "--standby"), ""),
         Option("pid-file", ("-p", "--pid-file"), "ignored", REQUIRED, "FILE"),
     ),
-    formats=("text",),
     refused={
         "foreground": "run 'heartbeat start' to start this node",
-        "standby": "to start this node in standby, run 'crm node standby' before 'heartbeat start'",
+        "standby": "to start this node in standby, set PCMK_node_start_state; see 'crm help manual node-options'",
     },
 )
 
@@ -37,6 +37,12 @@ def main(argv: list[str] | None = None) -> int:
 def _answer(call: ToolCall) -> int:
     if call.given.has("features"):
         call.print_text(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
+        about = call.root.add(
+            "pacemakerd", version=FOLLOWED_RELEASE, build=f"pacekeeper-{VERSION}", feature_set=FEATURE_SET
+        )
+        features = about.add("features")
+        for feature in FEATURES:
+            features.add("feature", feature)
     elif call.given.has("shutdown"):
         need_own_process()  # the pre-forked workers stop with the node
         open_backend().client()  # fail if the cluster is not running or a CIB file is selected

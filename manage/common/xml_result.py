@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import re
+
 from ipc.exit_codes import text_of
 from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 
 API_VERSION = "2.42"
+NOT_IN_XML = "[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]"
+"""Matches the characters that XML cannot represent. They can come from arguments and from the output of agents."""
 
 
 class XmlTag:
@@ -58,4 +62,4 @@ def finish(root: XmlTag, code: int, errors: list[str] | tuple[str, ...] = ()) ->
         below = status.add("errors")
         for error in errors:
             below.add("error", error)
-    return "\n".join(root.lines()) + "\n"
+    return re.sub(NOT_IN_XML, "\ufffd", "\n".join(root.lines())) + "\n"

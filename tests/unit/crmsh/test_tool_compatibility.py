@@ -181,3 +181,36 @@ def test_device_does_not_require_parameters_that_the_cluster_supplies() -> None:
     assert (told.xpath("//*[@required='1']/@name"), told.xpath("//action/@name")) == (["ip"], ["start", "stop"])
     page = describe(for_device(parse_metadata(text)))
     assert ("ip*" in page, "action*" in page, "plug*" in page) == (True, False, False)
+
+
+@pytest.mark.parametrize(
+    "line", ["crm_mon -1 -s", "crm_resource -W -r \x1b\udcff", "pacemakerd", "cibsecret get d fake"]
+)
+def test_error_is_well_formed_xml(call: Call, line: str) -> None:
+    code, out, _ = call(f"{line} --output-as=xml")
+    assert code != 0
+    assert etree.fromstring(out).xpath("status[errors/error]/@code") == [str(code)]
+
+
+def test_features_are_available_as_xml(call: Call) -> None:
+    result = etree.fromstring(call("pacemakerd -F --output-as=xml")[1])
+    assert "cibsecrets" in result.xpath("pacemakerd[@feature_set]/features/feature/text()")
+
+
+def test_failure_without_a_time_has_all_details_that_the_schema_groups(call: Call, tmp_path: Path) -> None:
+    history = (
+        '<lrm id="1"><lrm_resources><lrm_resource id="d" class="ocf" provider="pacemaker" type="Dummy">'
+        '<lrm_rsc_op id="d_last_0" operation="start" interval="0" call-id="1" rc-code="1" op-status="0" '
+        'transition-key="1:1:0:x"/></lrm_resource></lrm_resources></lrm></node_state>'
+    )
+    (tmp_path / "cib.xml").write_text(CIB.replace("</node_state>", history))
+    assert etree.fromstring(call("crm_mon --output-as=xml")[1]).xpath("//failure[@task]/@last-rc-change") == [""]
+
+
+def test_transient_utilization_is_set_on_the_agents_node(call: Call, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("OCF_RESKEY_CRM_meta_on_node", "n1")
+    assert call("crm_attribute -z -l reboot -n cpu -v 4")[0] == 0
+    assert "n1 capacity: cpu=4" in call("crm_simulate -LU")[1]
+    assert call("crm_attribute -l reboot -n cpu -G")[0] == 105
+    assert call("crm_attribute -z -l reboot -n cpu -D")[0] == 0
+    assert call("crm_attribute -z -l reboot -n cpu -G")[0] == 105
