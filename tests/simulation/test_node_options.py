@@ -4,13 +4,16 @@ import pytest
 from msgspec.structs import replace
 
 from cib.property_requests import set_node_attribute
+from cib.requests import Request
+from cib.tree.xml import parse_xml
 from crmd.dc.action_execution import Execution
-from crmd.messages import UpdateAttribute
+from crmd.messages import ApplyCib, UpdateAttribute
 from crmd.peer_messages import JoinAck
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.start_state import permanent_standby
 from lab.simulator.scripted_cluster import Stage
-from tests.simulation.test_remote_nodes import GUEST, MEMBERS, cib
+from tests.simulation.remote_stage import location
+from tests.simulation.test_remote_nodes import GUEST, MEMBERS, cib, launcher
 from tests.unit.options.carried_out import AGENT, NODES, ON_N3, TRUE, UNFENCED, A, Watched
 
 pytestmark = pytest.mark.slow
@@ -120,6 +123,20 @@ def test_remote_node_joins_in_standby_once(node):
     stage.kill_controller(stage.remotes[node].owner)
     stage.run(20_000)
     assert (standby(stage, node, "a"), stage.where("db")) == (("off", None), [node])
+
+
+def test_guest_that_starts_in_standby_does_not_disturb_a_resource_that_prefers_it():
+    text = cib((GUEST,)).replace('node="c" score="-INFINITY"', 'node="c" score="1"')
+    bans = "".join(location(parse_xml(launcher(live=False).encode()).get("id"), name, "-INFINITY") for name in MEMBERS)
+    stage = Stage(*MEMBERS, cib=text.replace("<constraints>", f"<constraints>{bans}"), remotes=(GUEST,))
+    stage.remotes[GUEST].start_state = "standby"
+    stage.boot(*MEMBERS)
+    stage.run(10)
+    stage.install(*MEMBERS)
+    stage.run(5000)
+    stage.ask("a", ApplyCib(1, (Request("delete", xpath="//rsc_location[@rsc!='db']", multiple=True),)))
+    stage.run(10_000)
+    assert (standby(stage, GUEST, "a"), stage.where("db"), stage.started("db")) == (("on", None), ["c"], 1)
 
 
 @pytest.mark.parametrize(("of_cluster", "of_n3", "on_n2", "on_n3"), [(0, 1, [0, 0], [0, 6]), (1, 0, [0, 6], [0, 0])])
