@@ -17,11 +17,11 @@ import msgspec
 
 from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
-from heartbeat.config.environment_file import read_assignments
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.reload_diff import describe_reload
 from heartbeat.corosync import service_control
 from heartbeat.corosync.runtime_config import RingUnusable
+from heartbeat.environment_file import read_assignments
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.preflight_checks import check_all

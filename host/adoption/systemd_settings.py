@@ -16,7 +16,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from cib.document import Document
-from heartbeat.config.environment_file import Assignment, read_assignments
+from heartbeat.environment_file import Assignment, read_assignments
 from host.adoption.unmigrated_settings import PREFIXES, variable_warning
 from ipc import exit_codes, node_options
 from ipc.files.permissions import make_directory

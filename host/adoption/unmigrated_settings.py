@@ -10,7 +10,7 @@ from cib.checking.ignored_settings import check_ignored_settings
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.recorded.transition_actions import jobs_max
-from heartbeat.config.environment_file import Assignment
+from heartbeat.environment_file import Assignment
 from ipc import node_options
 
 PREFIXES = ("PCMK_", "VALGRIND")

@@ -5,7 +5,7 @@ from unittest.mock import Mock, mock_open
 
 import pytest
 
-from heartbeat.config.environment_file import read_assignments
+from heartbeat.environment_file import read_assignments
 from ipc import node_options
 from ipc.system import reboot
 
