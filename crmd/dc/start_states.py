@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from cib.requests import Request
 from crmd.dc.outbox import DcOutbox, StartStateWritten, Upkeep
 from crmd.dc.remote.action_routing import Routes
 from crmd.peer_messages import StartStateSettled
@@ -49,13 +50,17 @@ class StartStates:
 
     def apply(self, quorum: Quorum, now: Milliseconds) -> bool:
         """Write the pending start states as far as possible. Return whether the scheduler must wait for a write."""
-        holds = []
+        holds: list[Request] = []
         for node, pending in list(self._pending.items()):
             if pending.is_writing or not self._routes.accepts_requests(node):
                 continue
             attributes = (permanent_standby(self._cib, node), self._cib.transient(node).get(STANDBY))
             may_write = quorum.allows_writes(self._cib.point().stamp.view)
             if not pending.is_held and (reason := exemption(self._cib, node)):
+                was_migrated = STANDBY in self._cib.under_other_manager().get(node, {})
+                if pending.state == "standby" and not was_migrated:
+                    # A DC with an older CIB may have held the node.
+                    holds += self._cib.delete_transient(node, (STANDBY,))
                 self._settle(node, f"is not applied, because {reason}")
             elif pending.state == "standby" and not pending.is_held:
                 pending.is_held = True
@@ -68,7 +73,7 @@ class StartStates:
                     pending.is_writing, pending.retry_at = True, now + RETRY_MS
                     self._outbox.write(StartStateWritten(node), store_start_state(self._cib, node, pending.state))
         if holds:
-            self._outbox.write(Upkeep("hold starting nodes in standby"), holds)
+            self._outbox.write(Upkeep("the transient standby of starting nodes"), holds)
         return bool(holds)
 
     def written(self, node: str, ok: bool) -> None:

@@ -94,9 +94,14 @@ def test_standby_holds_in_a_partition_that_may_not_change_the_configuration(is_o
     assert (standby(stage, "n3"), stage.started("a")) == (((None, None), 2) if is_overridden else (("on", None), 1))
 
 
-def test_migrated_node_does_not_enter_standby():
+@pytest.mark.parametrize("alone_s", [0, 30])
+def test_migrated_node_does_not_enter_standby(alone_s):
     stage = without_n3(runs_other_manager="yes")
-    join(stage, "n3", state="standby")
+    stage.machines["n3"].start_state = "standby"
+    stage.up("n3", for_s=alone_s)
+    stage.run(3)
+    stage.install(*NODES)
+    stage.run(5000)
     assert (standby(stage, "n3"), stage.machines["n3"].start_state) == ((None, None), "")
 
 
