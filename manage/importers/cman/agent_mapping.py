@@ -14,13 +14,12 @@ from pathlib import PurePosixPath
 
 from msgspec import Struct, field
 
+from ipc.system.linux_distribution import INIT_DIRECTORIES, this_family
 from manage.importers.cman.resource_trees import Resource
 from manage.importers.proposal import Verdict
 from manage.importers.proposal_builder import ProposalBuilder
 from manage.language.secret_values import is_masked
-from manage.language.word_splitting import quote
 
-_INIT_DIRECTORIES = ("/etc/init.d", "/etc/rc.d/init.d")
 _MYSQL_DATA = "/var/lib/mysql"
 _VOLUME = re.compile(r"/dev/(mapper/[^/-]+-|(?!(mapper|mpath|md|cciss)/)[^/]+/)[^/]+")
 """Matches both forms of a logical volume's device path."""
@@ -153,16 +152,14 @@ def _script(resource: Resource, _service: Sequence[Resource], builder: ProposalB
     path = PurePosixPath(resource.tag.needed("file"))
     text = "a script's 'status' action runs on every node, and must exit with status 3 if the service is stopped"
     builder.note(Verdict.DIFFERS, resource.tag.place, text)
-    if str(path.parent) in _INIT_DIRECTORIES and re.fullmatch(r"\w[\w.@-]*", path.name, re.ASCII):
+    if str(path.parent) in INIT_DIRECTORIES and re.fullmatch(r"\w[\w.@-]*", path.name, re.ASCII):
         agent = f"service:{path.name}"
     else:
         # Derive the name from the full path, to avoid a conflict with a package's init script.
         name = re.sub(r"[^A-Za-z0-9_.]+", "-", str(path)).strip("-.") or "script"
-        builder.note(
-            Verdict.TO_DO,
-            resource.tag.place,
-            f"first run this on every node: ln -s {quote(str(path))} /etc/init.d/{name}",
-        )
+        directory = this_family().init_scripts[-1]
+        link = shlex.join(["ln", "-s", str(path), f"{directory}/{name}"])
+        builder.note(Verdict.TO_DO, resource.tag.place, f"first run this on every node:\nmkdir -p {directory}\n{link}")
         agent = f"lsb:{name}"
     return Counterpart(agent, {}, f"the script {agent.partition(':')[2]}", is_per_node=True, timeout_s=300)
 
@@ -216,7 +213,7 @@ def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalB
         f"{file} is used unchanged: unlike rgmanager, the cluster does not rewrite its Listen lines with "
         "the service's IP addresses",
     )
-    options = f"-D{quote(resource.name)} -d {quote(root)} {tag.text('httpd_options')}".strip()
+    options = f"-D{shlex.quote(resource.name)} -d {shlex.quote(root)} {tag.text('httpd_options')}".strip()
     parameters = {"configfile": file, "httpd": tag.text("httpd"), "options": options}
     return Counterpart("ocf:pacekeeper:apache", parameters, f"the web server of {file}", is_per_node=True)
 

@@ -16,7 +16,6 @@ from pathlib import PurePath
 from manage.importers.cman.xml_elements import Tag, pairs
 from manage.importers.proposal import Verdict
 from manage.importers.proposal_builder import ProposalBuilder
-from manage.language.word_splitting import quote
 
 _TWO_NODES = 2
 _HEURISTICS_MAX = 10
@@ -58,11 +57,11 @@ def convert_quorum_disk(
             Verdict.SAME, tag.place, "the cluster's existing SBD fencing replaces node eviction through the quorum disk"
         )
     else:
-        disk = quote(tag.text("device", "DISK") if "label" not in tag.values else "DISK")
+        quoted = shlex.quote(tag.text("device", "DISK") if "label" not in tag.values else "DISK")
         text = (
             "the quorum disk no longer evicts failed nodes, so set up SBD instead; see 'crm script show "
             "sbd' for its requirements. Setting up SBD overwrites the disk, so stop qdiskd first. Run "
-            f"'crm sbd device add {disk}', {_RESTART}, and run 'crm script run sbd devices={disk}'. If "
+            f"'crm sbd device add {quoted}', {_RESTART}, and run 'crm script run sbd devices={quoted}'. If "
             "you do this before the import, SBD becomes each node's last fencing level. Otherwise, add "
             "SBD to fencing_topology for each node that has levels"
         )
