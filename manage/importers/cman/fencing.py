@@ -32,6 +32,8 @@ _RENAMED = {"hostname": "ipaddr", "udpport": "ipport", "timeout": "ipmitool_time
 """Renamed parameters. They are converted only if the agent lacks the old name, which custom agents may use."""
 _ON_WHEN_GIVEN = ("secure", "ssl", "ssl_secure", "ssl_insecure", "notls", "inet4_only", "inet6_only", "missing_as_off")
 """Flags that current agents enable whenever they are present. In cman's agents, the value 0 disabled them."""
+_RESERVED = re.compile(r"pcmk_.*|CRM_meta_.*|provides|stonith-timeout")
+"""Parameters that would control the cluster instead of reaching the agent. The preview lists them as not imported."""
 _ALWAYS_TLS = ("fence_ilo", "fence_ilo2")
 _ACTIONS = {"reboot": "reboot", "off": "off", "disable": "off", "on": "on", "enable": "on"}
 
@@ -178,7 +180,7 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _DeviceEntry:
         raise device.error(f'agent="{agent}": expected a fence agent, whose name begins with fence_')
     given: dict[str, Tag] = {}
     for source in (device, tag):
-        for name in filter(is_name, source.values):
+        for name in (each for each in source.values if is_name(each) and not _RESERVED.fullmatch(each)):
             if name != "name" and given.setdefault(name, source).text(name) != source.text(name):
                 raise tag.error(f"{name} has a different value on line {device.place.line}: remove one of the two")
     values = {name: source.text(name) for name, source in given.items()}

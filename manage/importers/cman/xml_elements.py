@@ -122,7 +122,8 @@ def new_builder(node_names: Iterable[str], local_nodes: Iterable[str]) -> Propos
 
 def _to_id(name: str) -> str:
     stem = re.sub(r"[^A-Za-z0-9_.]+", "-", name).strip("-")
-    return stem if stem[:1].isalpha() else f"service-{stem}"
+    # `crm resource clear` deletes constraints whose IDs start with cli-, and a service's ID starts those of its own.
+    return stem if stem[:1].isalpha() and not re.match(r"cli-(ban|prefer|standby)", stem) else f"service-{stem}"
 
 
 def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
