@@ -54,4 +54,4 @@ def remedy(action: str, *arguments: str, text: str = "{}") -> Remedy:
 
     `text` is a template in which `{}` is replaced by the quoted command. For health findings, use `advise` instead.
     """
-    return Remedy(action, arguments, text.replace("{}", f"'{' '.join((action, *arguments))}'"))
+    return Remedy(action, arguments, text.replace("{}", f"'{Remedy(action, arguments, '').command}'"))

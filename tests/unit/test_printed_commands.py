@@ -19,13 +19,14 @@ NEEDS_NO_QUOTES = re.compile(
     r"""(?x) .*shlex\..* | (.*\.)?_?[A-Z_]+
     # IDs and host names, whose syntax allows no special characters
     | (.*\.)?(id|base_id|identifier|resource|clone|whole|name|node|nodename|target|here|_me|_address) | .*\.get\("id"\)
-    | (names|taken|row)\[0\] | name\.partition.* | .*\((without_vote|by_node)\)+
+    | group | object_id.* | (names|taken|row|stopped)\[0\] | name\.partition.*
+    | .*\((without_vote|by_node|used|existing|tester\.bans)\)+
     # Numbers and fixed words
     | (.*\.)?(uid|seed|since|until|passes|anchor|engine|wanted|other|kind|keyword|section|setting|action|command)
     | _engine\(\) | power_timeout_for.* | .*\ //\ \d+ | "\w+"\ if\ .*\ else\ "\w+" | .*\(lacking\) | new_name | example
     | choice\.wizard | token
     # Text that only resembles a printed command
-    | query | script | tag_of.*
+    | query | script | tag_of.* | RING_STATE.*
     """
 )
 
@@ -57,7 +58,7 @@ def test_values_in_printed_commands_are_quoted():
         for path in (ROOT / package).rglob("*.py")
         for line, expression in unquoted_values(path.read_text(encoding="utf-8"))
     ]
-    assert not found, "\n".join(["Use shlex.quote, or a variable whose name starts with 'quoted':", *found])
+    assert not found, "\n".join(["Use shlex.quote, or list an ID, host name or number in NEEDS_NO_QUOTES:", *found])
 
 
 @pytest.mark.parametrize("value", ["R&D", "a b", "$(id)", "it's", r"a\x2db"])
