@@ -43,6 +43,14 @@ def imported(
 WEB = "node1.example.com 172.16.20.100/16/eth0 Filesystem::/dev/sdb1::/var/www/html::ext4 httpd\n"
 
 
+def test_names_and_arguments_do_not_become_reserved_attributes() -> None:
+    (request,) = requests(imported("node1.example.com standby maintenance::target-role=Stopped cli-ban-x\n"))
+    root = ElementTree.fromstring(request.xml)
+    assert root.findall(".//nodes//nvpair") == []
+    assert [pair.get("name") for pair in root.iterfind(".//resources//nvpair")] == ["1"]
+    assert not any(each.get("id", "").startswith("cli-") for each in root.iter())
+
+
 def test_the_line_of_a_web_cluster_becomes_a_group_that_prefers_its_node() -> None:
     assert describe(imported(WEB)) == [
         "node node1.example.com",
