@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec import Struct
 
 from manage.importers.cman.xml_elements import Tag, by_name
@@ -26,6 +28,12 @@ class Domain(Struct, frozen=True):
         """Return whether a running service can fail back to a more preferred node."""
         is_ranked = self.fails_back and any(self.ranks.values())
         return is_ranked or (not self.is_restricted and 0 < len(self.ranks) < node_count)
+
+    def stable_nodes(self, nodes: Sequence[str]) -> tuple[str, ...]:
+        """Return those of `nodes` from which a service does not fail back to another of them."""
+        ranks = {node: self.ranks[node] * self.fails_back if node in self.ranks else -1 for node in nodes}
+        best = max(ranks.values(), default=0)
+        return tuple(node for node in nodes if ranks[node] == best)
 
     def scores(self, resource_count: int) -> dict[str, int]:
         """Return each node's location score for a service in this rgmanager failover domain.

@@ -13,8 +13,9 @@ from manage.importers.cman.agent_mapping import COUNTERPARTS, Counterpart
 from manage.importers.cman.failover_domains import STICKINESS, Domain, Domains
 from manage.importers.cman.recovery import Recovery, operations_of, recovery_of
 from manage.importers.cman.resource_trees import Resource, definitions_in, in_start_order
+from manage.importers.cman.service_states import ServiceState, read_states
 from manage.importers.cman.xml_elements import Tag, note_unused, pairs
-from manage.importers.proposal import Verdict
+from manage.importers.proposal import MigratedService, Verdict
 from manage.importers.proposal_builder import ProposalBuilder
 
 _MOST_EXCLUSIONS = 10_000
@@ -37,16 +38,25 @@ class _Service:
     is_unfinished: bool = False
     has_twin: bool = False
     """Whether a service on other nodes uses the same script, server or mount, which would mislead probes there."""
+    state: ServiceState | None = None
 
     @property
     def is_stopped(self) -> bool:
-        return not self.root.tag.flag("autostart", default=True) or self.is_unfinished
+        starts = self.root.tag.flag("autostart", default=True)
+        if self.state is not None:
+            starts = bool(self.state.node) or (starts and not self.state.is_disabled)
+        return not starts or self.is_unfinished
 
 
 def convert_services(
-    manager: Tag, nodes: dict[str, str], is_fenced: bool, copy: WorkingCopy, builder: ProposalBuilder
-) -> list[str]:
-    """Convert the services in the `<rm>` element and return their IDs. Raises NotImported."""
+    manager: Tag,
+    clustat: Tag | None,
+    nodes: dict[str, str],
+    is_fenced: bool,
+    copy: WorkingCopy,
+    builder: ProposalBuilder,
+) -> tuple[list[str], list[MigratedService]]:
+    """Convert the services in `<rm>`. Return all their IDs, and the services that will start. Raises NotImported."""
     definitions, domains = definitions_in(manager), Domains(manager, nodes, builder)
     trees = [list(in_start_order(tag, definitions)) for tag in manager.children if tag.name in ("service", "vm")]
     services: dict[str, _Service] = {}
@@ -54,6 +64,8 @@ def convert_services(
         if (name := f"{root.tag.name}:{root.name}") in services:
             raise root.use.error(f"the name '{root.name}' is already used on line {services[name].root.use.place.line}")
         services[name] = _Service(root, builder.new_id(root.name), domains.for_service(root.tag))
+    for name, state in read_states(clustat, services, nodes).items() if clustat else ():
+        services[name].state = state
     for service, tree in zip(services.values(), trees, strict=True):
         _find_members(service, tree, builder)
     _keep_unsafe_services_stopped(list(services.values()), is_fenced, builder)
@@ -61,7 +73,7 @@ def convert_services(
     for service in services.values():
         _write(service, clones, len(nodes), builder)
         _depend(service, services, builder)
-    _reject_cycles(services)
+    starting = list(_starting_services(services, copy.member_names(), builder))
     _exclude(list(services.values()), builder)
     note_unused([*definitions.values(), *domains.tags.values()], builder)
     if services:
@@ -74,7 +86,51 @@ def convert_services(
             "! grep -Eqsx 'rgmanager|clurgmgrd' /proc/[0-9]*/comm",
             "rgmanager is still running: stop it on all nodes first",
         )
-    return [service.id for service in services.values()]
+    return [service.id for service in services.values()], starting
+
+
+def _starting_services(
+    services: dict[str, _Service], members: list[str], builder: ProposalBuilder
+) -> Iterator[MigratedService]:
+    """Yield the services that start after the import, each with its possible nodes and its node under rgmanager."""
+    stopped: set[str] = set()
+    for name in _in_dependency_order(services):
+        service = services[name]
+        nodes = [node for node in members if node in service.domain.ranks or not service.domain.is_restricted]
+        if service.is_stopped or not nodes or (_is_hard_dependency(service) and _dependency(service) in stopped):
+            stopped.add(name)
+            nodes = []
+        _note_state(service, nodes, builder)
+        if nodes:
+            yield MigratedService(
+                service.id,
+                service.root.use.place,
+                dict.fromkeys(nodes),
+                is_sticky=False,
+                last_node=service.state.node if service.state and service.state.node in nodes else "",
+                stable_nodes=service.domain.stable_nodes(nodes),
+            )
+
+
+def _note_state(service: _Service, nodes: list[str], builder: ProposalBuilder) -> None:
+    """Add preview notes on the state that a service had under rgmanager. It can now start on `nodes`."""
+    if (state := service.state) is None:
+        text = (
+            "cluster.conf does not record where services run, or which are disabled. To preserve that, run "
+            "'clustat -x >clustat.xml' before you stop rgmanager, and import both files"
+        )
+        builder.note(Verdict.TO_DO, None, text)
+    elif state.is_disabled:
+        builder.note(Verdict.SAME, state.place, f"{service.id} was disabled or had failed, and stays stopped")
+    elif not state.node and nodes:
+        builder.note(Verdict.DIFFERS, state.place, f"{service.id} was enabled but not running, and may start now")
+    elif state.node and state.node not in nodes:
+        outcome = "starts on another node" if nodes else "stays stopped"
+        text = f"{service.id} was active on {state.node}, but cannot run there yet and {outcome}"
+        builder.note(Verdict.DIFFERS, state.place, text)
+    if not service.is_stopped and not service.root.tag.flag("autostart", default=True):
+        text = "autostart is ignored for a service that was active: it starts with the cluster until you stop it"
+        builder.note(Verdict.DIFFERS, service.root.tag.place, text)
 
 
 def _keep_unsafe_services_stopped(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
@@ -391,9 +447,15 @@ def _dependency(service: _Service) -> str:
     return name if ":" in name else f"service:{name}"
 
 
-def _reject_cycles(services: dict[str, _Service]) -> None:
+def _is_hard_dependency(service: _Service) -> bool:
+    return service.root.tag.choice("depend_mode", ("hard", "soft"), "hard") == "hard"
+
+
+def _in_dependency_order(services: dict[str, _Service]) -> list[str]:
+    """Return the names of the services, each after its dependency. Raises NotImported if there is a loop."""
     try:
-        TopologicalSorter({name: [_dependency(service)] for name, service in services.items()}).prepare()
+        sorter = TopologicalSorter({name: [_dependency(service)] for name, service in services.items()})
+        return [name for name in sorter.static_order() if name in services]
     except CycleError as error:
         circle = error.args[1][:-1]
         raise services[circle[0]].root.tag.error(
@@ -403,7 +465,7 @@ def _reject_cycles(services: dict[str, _Service]) -> None:
 
 def _depend(service: _Service, services: dict[str, _Service], builder: ProposalBuilder) -> None:
     tag = service.root.tag
-    is_hard = tag.choice("depend_mode", ("hard", "soft"), "hard") == "hard"
+    is_hard = _is_hard_dependency(service)
     if not (name := tag.text("depend").strip()):
         return
     first = services.get(_dependency(service))

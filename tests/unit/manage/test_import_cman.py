@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import re
+import shlex
 from itertools import product
 from xml.sax.saxutils import quoteattr
 
@@ -262,6 +263,81 @@ def test_exclusive_services_follow_rgmanager_through_node_losses(tmp_path, capsy
         expected = rgmanager_placement(expected, online, *rules)
         assert not steps_of(lab.path.read_bytes())
         assert {name: at for name in orders for at in destinations_of(lab.path.read_bytes(), name)} == expected
+
+
+def clustat(**states):
+    """Return the output of `clustat -x`. Each value is a state, followed by the owner if there is one."""
+    groups = (
+        '<group name="service:{}" state_str="{}" owner="{}"/>'.format(name, *state.split(), "none")
+        for name, state in states.items()
+    )
+    return f'<clustat version="4.1.1"><cluster name="c"/><groups>\n{"".join(groups)}</groups></clustat>'
+
+
+def import_with_state(tmp_path, rm, state, members=NODES):
+    """Import cluster.conf with clustat's output. Return the result and the unwrapped preview."""
+    for name, text in {"cib.xml": cib(members), "conf": conf(rm), "state": state}.items():
+        (tmp_path / name).write_text(text)
+    ran = run(tmp_path / "cib.xml", f"configure import {tmp_path}/state {tmp_path}/conf", force=True)
+    return ran, ran.out.replace("\n#     ", " ")
+
+
+def test_services_keep_their_node_and_state(tmp_path):
+    options = {"a": 'domain="D"', "b": 'autostart="0"', "c": "", "d": 'depend="service:c"'}
+    rm = domain('ordered="1" nofailback="1"', n1=1, n3=2) + "".join(
+        service(script(n), o, n) for n, o in options.items()
+    )
+    ran, said = import_with_state(tmp_path, rm, clustat(a="started N3", b="started n2", c="disabled", d="started n1"))
+
+    assert [destinations_of(ran.cib.encode(), name) for name in options] == [["n3"], ["n2"], [], []]
+    assert "a starts on n3" in said.partition("Differs:")[0]
+    assert "d was active on n1, but cannot run there yet and stays stopped" in said
+    assert "cli-ban-d" not in ran.cib
+
+
+@pytest.mark.parametrize(
+    ("members", "note"),
+    [(NODES, "and then fails back"), (NODES[:2], "cannot run there yet and starts on another node")],
+)
+def test_preview_reports_a_service_that_changes_its_node(tmp_path, members, note):
+    rm = domain('ordered="1"', n1=1, n3=2) + service(more='domain="D"')
+    assert note in import_with_state(tmp_path, rm, clustat(s="started n3"), members)[1].partition("Differs:")[2]
+
+
+@pytest.mark.parametrize(
+    ("states", "error"),
+    [
+        ({}, "state:1: <clustat>: service:s is missing"),
+        ({"t": "stopped"}, 'state:2: <group>: name="service:t": expected'),
+        ({"s": "started n9"}, 'state:2: <group>: owner="n9": expected'),
+        ({"s": "asleep"}, 'state:2: <group>: state_str="asleep": expected'),
+    ],
+)
+def test_state_that_does_not_match_the_configuration_is_rejected(tmp_path, states, error):
+    ran, _ = import_with_state(tmp_path, service(), clustat(**states))
+    assert error in ran.err
+    assert ran.cib == cib()
+
+
+@pytest.mark.parametrize("path", ["/opt/R&D/app", "/opt/$(id)/it's", "/opt/" + "long name " * 12 + "app"])
+def test_link_command_can_be_pasted(path):
+    proposal = propose(
+        [Source("f", conf(service(f'<script name="a" file={quoteattr(path)}/>')).encode())],
+        WorkingCopy.from_bytes(cib().encode()),
+    )
+    assert f"ln -s {shlex.quote(path)} /etc/" in format_preview_notes(proposal)
+
+
+def test_imported_names_do_not_control_the_cluster():
+    devices = DEVICES.replace('ipaddr="a"', 'ipaddr="a" pcmk_off_action="status" provides="unfencing"')
+    rm = domain("", n1=1) + service(script("standby"), 'domain="D"', "cli-ban-x")
+    disk = '<quorumd label="maintenance"><heuristic program="terminate"/></quorumd>'
+    made = Imported(conf(rm, devices + disk, fence=BY_STRIP))
+
+    assert made.devices()["fence-a"].keys() == {"ipaddr", "pcmk_host_map"}
+    assert "pcmk_off_action, provides of <fencedevice>" in made.said
+    assert not made.copy.root.xpath("//*[starts-with(@id, 'cli-')]")
+    assert made.copy.root.xpath("//@attribute") == ["heuristic"]
 
 
 def test_virtual_machine_migrates_live(playing):
