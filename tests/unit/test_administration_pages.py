@@ -55,6 +55,8 @@ def test_rollback_cleanup_removes_only_the_migration_attributes(tmp_path: Path) 
 
 def test_cman_import_changes_the_cib_only_without_dry_run(tmp_path: Path) -> None:
     (tmp_path / "cluster.conf").write_text(block("from-cman.md", "## Example").text)
+    shop = '<group name="service:shop" state_str="started" owner="n1.example.org"/>'
+    (tmp_path / "clustat.xml").write_text(f"<clustat><groups>{shop}</groups></clustat>")
     assert run(tmp_path, block("from-cman.md", "Then preview the import")).xpath("//group") == []
     assert run(tmp_path, block("from-cman.md", "as soon as you confirm")).xpath("//group/@id") == ["shop"]
 
