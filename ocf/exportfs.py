@@ -26,7 +26,7 @@ from ocf.state_file import read_state, write_state
 _PROGRAM = "exportfs"
 _KERNEL = Path("/proc/fs/nfsd")
 _RMTAB = Path("/var/lib/nfs/rmtab")
-_FSID = re.compile(r"fsid=[^,]*,?")
+_FSID = re.compile(r"fsid=([^,]*),?")
 _RESERVE_S = 1.0
 
 
@@ -136,10 +136,10 @@ def _owned(call: Call) -> list[Export]:
 
 
 def _validate(call: Call) -> None:
-    fsid, wanted = call.text("fsid"), _wanted(call)
-    if "," in fsid or not fsid.strip():
+    fsid, wanted = _fsid(call, 0), _wanted(call)
+    if "," in fsid or fsid.isspace():
         fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} is not a number, a UUID or 'root'")
-    if len(wanted) > 1 and not (fsid.isascii() and fsid.isdigit()):
+    if len(wanted) > 1 and fsid and not (fsid.isascii() and fsid.isdigit()):
         fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} must be a number when several directories are exported")
     if " " in call.text("clientspec").strip():
         fail(Exit.NOT_CONFIGURED, "parameter clientspec: specify only one host, network or wildcard per resource")
@@ -170,7 +170,10 @@ def _exportfs(*arguments: str) -> str:
 
 
 def _fsid(call: Call, number: int) -> str:
-    return str(int(call.text("fsid")) + number) if is_number(call.text("fsid")) else call.text("fsid")
+    """Return the fsid of one directory, from the parameter or else from the options, or "" if neither has one."""
+    in_options = _FSID.search(call.text("options"))
+    first = call.text("fsid") or (in_options[1] if in_options else "")
+    return str(int(first) + number) if is_number(first) else first
 
 
 def _options(call: Call, number: int) -> str:
@@ -180,7 +183,7 @@ def _options(call: Call, number: int) -> str:
     """
     fsid = _fsid(call, number)
     others = _FSID.sub("", call.text("options")).strip(", ")
-    return f"{others},fsid={fsid}" if others else f"fsid={fsid}"
+    return ",".join(filter(None, (others, fsid and f"fsid={fsid}")))
 
 
 def _start(call: Call) -> Exit:
@@ -311,8 +314,8 @@ AGENT = Agent(
             "fsid",
             "Filesystem identifier",
             "A number or UUID, unique among all exports, by which clients recognise the filesystem after a failover.\n"
-            "Additional directories get consecutive numbers. Use 0 or 'root' for the NFSv4 root.",
-            required=True,
+            "Additional directories get consecutive numbers. Use 0 or 'root' for the NFSv4 root.\n"
+            "Defaults to the fsid in options. Without either, the filesystem must have the same UUID on all nodes.",
         ),
         Parameter(
             "unlock_on_stop",

@@ -49,7 +49,7 @@ script smartctl 'read verdict degrees </run/drive; echo "SMART support is: Enabl
 """
 STATE = r"""
 ip -o address | cut -d' ' -f2-; ip addrlabel; ip -4 route; ip -6 route
-grep ' /run/data' /proc/self/mounts || true; cat /var/lib/nfs/etab /run/signals 2>/dev/null || true
+grep ' /run/data' /proc/self/mounts | sed 's/loop[0-9]*/loop/'; cat /var/lib/nfs/etab /run/signals 2>/dev/null || true
 ss -Hltn | awk '{print "listening", $4}'; ps -eo args= | grep '^/bin/slee[p]' || true
 cd /run/attributes; grep -r . | sed -E 's/^(ram_free|free_swap|root_free):.*/\1/; /^cpu_load/d'
 """
@@ -86,6 +86,7 @@ BUSY = """(cd /run/data; trap 'echo got USR1 >/run/signals; exit' USR1; trap '' 
     exec 3<>/run/never; touch /run/ready; read line <&3) >/dev/null 2>&1 &
     until [ -e /run/ready ]; do sleep 0.02; done""".replace("; ", "\n")
 DISK = "truncate -s 8M /run/disk; mkfs.ext4 -q /run/disk"
+EXPORTABLE = f"{DISK}; mount -o loop /run/disk /run/data; touch /var/lib/nfs/etab /var/lib/nfs/rmtab"
 CLONE = "device=/run/disk directory=/run/data fstype=ext4 CRM_meta_clone_max=2 CRM_meta_clone=0"
 BRIDGE = "ip link add br0 type bridge; ip link set br0 addrgenmode none"
 BRIDGE += "; ip link set eth0 master br0; ip link set eth1 master br0"
@@ -173,6 +174,9 @@ CASES = {
         ("apache", "statusurl=http://127.0.0.1:8081/file testregex=precious", "listening 127.0.0.1:8081"),
         ("ping", "multiplier=7 attempts=1", "pingd:7"),
     )},
+    **{name: Case("exportfs", f"directory=/run/data clientspec=192.0.2.0/24 {more}", shows, EXPORTABLE,
+                  needs="CURRENT_FSID=`")
+       for name, more, shows in (("fsid option", "options=fsid=5,rw", "fsid=5"), ("no fsid", "options=rw", "/24(rw"))},
     "Stateful": Case("Stateful", "", steps="probe; start; promote; monitor; demote; monitor; stop", codes="7008000"),
     "attribute": Case("attribute", "", "opa-tested:0"),
     "attribute changed": Case(
