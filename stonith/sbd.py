@@ -9,6 +9,10 @@ from collections.abc import Mapping
 from ipc.system.linux_distribution import this_family
 
 SETTINGS = f"{this_family().settings}/sbd"
+AGENT = "fence_sbd"
+SHARED = ("SBD_DEVICE", "SBD_PACEMAKER", "SBD_SYNC_RESOURCE_STARTUP", "SBD_STARTMODE", "SBD_TIMEOUT_ACTION")
+"""The settings that are the same on all nodes. SBD_OPTS is not among them, because it can contain the node's name."""
+_CRASHDUMP_OPTION = re.compile(r"(?:^|\s+)-C\s*([0-9]{1,9})\b")
 
 
 def read_settings(text: str) -> dict[str, str]:
@@ -19,7 +23,7 @@ def read_settings(text: str) -> dict[str, str]:
             words = shlex.split(line, comments=True)
         except ValueError:
             continue
-        name, equals, value = words[0].partition("=") if words else ("", "", "")
+        name, equals, value = " ".join(words).partition("=")  # systemd allows unquoted spaces in a value.
         if equals:
             found[name] = value
     return found
@@ -29,7 +33,8 @@ def with_settings(text: str, values: Mapping[str, str]) -> str:
     """Return the text with the given settings replaced in place, or appended if they are new."""
     lines = text.splitlines()
     for name, value in values.items():
-        new = f'{name}="{value}"'
+        escaped = re.sub(r'["\\]', r"\\\g<0>", value)
+        new = f'{name}="{escaped}"'
         places = [place for place, line in enumerate(lines) if re.match(rf"\s*{name}=", line)]
         if places:
             lines[places[-1]] = new  # the last one counts
@@ -46,3 +51,23 @@ def disks_of(settings: Mapping[str, str]) -> tuple[str, ...]:
 def timeouts_in(dump: str) -> dict[str, int]:
     """Return the timeouts in the output of `sbd dump`, in seconds. The result is empty for an uninitialised disk."""
     return {name: int(value) for name, value in re.findall(r"Timeout \((\w+)\)\s*: (\d+)", dump)}
+
+
+def crashdump_timeout(settings: Mapping[str, str]) -> int:
+    """Return the watchdog timeout during a crash dump in seconds, or 0 if none is set."""
+    found = _CRASHDUMP_OPTION.findall(settings.get("SBD_OPTS", ""))
+    return int(found[-1]) if found else 0
+
+
+def with_crashdump_timeout(text: str, timeout_s: int) -> str:
+    """Return the settings file with the given crash dump timeout, keeping the other options. 0 removes the timeout."""
+    settings = read_settings(text)
+    if crashdump_timeout(settings) == timeout_s:
+        return text
+    others = _CRASHDUMP_OPTION.sub("", settings.get("SBD_OPTS", ""))
+    return with_settings(text, {"SBD_OPTS": (f"{others} -C {timeout_s}" if timeout_s else others).strip()})
+
+
+def shortest_msgwait(watchdog_s: int, crashdump_s: int) -> int:
+    """Return the time after which a node has certainly been reset by a message or by its watchdog."""
+    return 2 * watchdog_s + crashdump_s

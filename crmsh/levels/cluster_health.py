@@ -7,6 +7,7 @@ import time
 from msgspec import Struct
 
 from crmsh.invocation.json_output import json_text
+from crmsh.levels import sbd_health
 from crmsh.levels.command_framework import CommandError, ShellSession
 from host.health.runner import examine
 from manage.status.health_check_results import CheckResult, check_results
@@ -28,6 +29,9 @@ class ClusterHealth(Struct, frozen=True):
 
 def health(session: ShellSession, arguments: list[str]) -> None:
     """Report current problems and risks, each with its remedy."""
+    if arguments[:1] == ["sbd"]:
+        sbd_health.health(session, arguments[1:])
+        return
     if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
         raise CommandError(f"health: unknown argument '{unknown[0]}': expected --quiet or --json")
     seen, found = examine(session.backend)

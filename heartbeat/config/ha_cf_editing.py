@@ -113,6 +113,19 @@ def without_directives(text: str, names: Collection[str]) -> str:
     return "".join(line for line in _lines(text) if _words(line)[0] not in names)
 
 
+def watchdog_of(text: str) -> str:
+    """Return the device of the `watchdog` directive, or an empty string."""
+    return next(("".join(words[1:2]) for words in map(_words, reversed(_lines(text))) if words[0] == "watchdog"), "")
+
+
+def with_watchdog(text: str, device: str) -> str:
+    """Return the text with `device` as its watchdog. An empty device removes the directive."""
+    lines = _lines(without_directives(text, ["watchdog"]))
+    if device:
+        _insert(lines, len(lines) - 1, f"watchdog {device}")
+    return "".join(lines)
+
+
 def _device_here(lines: list[str], address: str) -> str:
     """Return the local interface through which to reach a new node's `address`, or "" if none is found.
 

@@ -1,13 +1,18 @@
-"""Query the SBD daemons and their settings, and read and initialise SBD disks."""
+"""Query, start and stop the SBD daemons, and read and initialise SBD disks."""
 
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
-from manage.actions.run_on_nodes import NodeResult, command_error_text, run_on
+from ipc import exit_codes
+from manage.actions import watchdog_devices
+from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
+from manage.actions.shared_disks import outputs
+from manage.common.tool_error import Failure
 from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
@@ -16,7 +21,18 @@ DEFAULTS = {"watchdog": 5, "allocate": 2, "loop": 1, "msgwait": 10}
 """The default timeouts of `sbd create`, in seconds."""
 POWER_TIMEOUT_S = 30
 """The timeout of fence_sbd when it receives no power_timeout, as on nodes that run an older version."""
+PACKAGES = ("sbd", "fence-agents-sbd")
 _TIMEOUT_S = 120.0
+_START_S_MAX = 900.0
+"""Allows for SBD_DELAY_START."""
+# sbd.service can only be started as a dependency, and a stop job would also stop the node that requires it.
+_START = ("systemd-run", "--quiet", "--service-type=oneshot", "-pRequires=sbd.service", "-pAfter=sbd.service", "true")
+_STOP_SCRIPT = """set -e
+state() { systemctl show --value --property=ActiveState sbd.service; }
+[ "$(state)" != active ] || systemctl kill --kill-who=main --signal=TERM sbd.service
+while state | grep -qvxE 'inactive|failed'; do sleep 0.2; done
+systemctl reset-failed sbd.service 2>/dev/null || :
+"""
 _QUERY_SCRIPT = 'pgrep -ax sbd; echo --; cat "$1"'
 _WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")
 """Matches the process title of an SBD disk watcher."""
@@ -34,6 +50,11 @@ class SbdDaemon(Struct, frozen=True):
     def disks(self) -> tuple[str, ...]:
         """The configured disks, which SBD will watch after its next start."""
         return disks_of(self.settings)
+
+    @property
+    def watchdog(self) -> str:
+        """The configured watchdog device."""
+        return self.settings.get("SBD_WATCHDOG_DEV") or watchdog_devices.DEFAULT
 
 
 class Slot(Struct, frozen=True):
@@ -56,6 +77,44 @@ def _watcher(ran: NodeResult) -> SbdDaemon:
         )
     processes, _, text = ran.out.partition("--\n")
     return SbdDaemon(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
+
+
+def reader_of(nodes: list[str]) -> str:
+    """Return the node from which to access the shared disks, preferring the local node."""
+    return next(filter(is_local_node, nodes), nodes[0])
+
+
+def configured_disks(daemons: Iterable[SbdDaemon]) -> list[str]:
+    """Return the disks that any node lists in its settings."""
+    return list(dict.fromkeys(disk for each in daemons for disk in each.disks))
+
+
+def stop_daemons(nodes: Sequence[str]) -> None:
+    """Stop sbd, which disarms its watchdog, and leave the nodes running. Raises Failure.
+
+    No fence device may use SBD for these nodes until `start_daemons` has succeeded.
+    """
+    outputs(nodes, ["sh", "-c", _STOP_SCRIPT], "stop sbd")
+    if left := [each.node for each in query_sbd_daemons(nodes) if each.watched or each.problem]:
+        raise Failure(exit_codes.ERROR, f"sbd may still run on {', '.join(left)}, outside sbd.service: stop it there")
+
+
+def start_daemons(nodes: Sequence[str], disks: Sequence[str]) -> None:
+    """Start sbd, and check that it watches exactly `disks`. Raises Failure."""
+    for node in nodes:  # Daemons that start together can compete for one free slot.
+        outputs([node], _START, "start sbd: run 'journalctl -u sbd' on the node for the reason", _START_S_MAX)
+    deadline = time.monotonic() + _TIMEOUT_S  # The unit is active as soon as most of the disks are watched.
+    while blind := [each.node for each in query_sbd_daemons(nodes) if set(each.watched) != set(disks)]:
+        if time.monotonic() > deadline:
+            text = f"sbd on {', '.join(blind)} does not watch {', '.join(disks)}: run 'journalctl -u sbd' there"
+            raise Failure(exit_codes.ERROR, text)
+        time.sleep(1)
+
+
+def read_uuids(nodes: Sequence[str], disk: str) -> dict[str, str]:
+    """Return the UUID that each node reads from the disk's header, or an empty string if it reads none."""
+    dumps = run_on(nodes, ["sbd", "-d", disk, "dump"], _TIMEOUT_S)
+    return {ran.node: "".join(re.findall(r"(?m)^UUID\s*: (\S+)", ran.out)) for ran in dumps}
 
 
 def read_timeouts(node: str, disks: Iterable[str]) -> dict[str, dict[str, int]]:

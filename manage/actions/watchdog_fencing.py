@@ -16,6 +16,8 @@ from manage.configuration.fencing_check import unreached_nodes
 from manage.status.health_finding import RISK, UNSEEN, Finding
 from stonith.device import is_same_node
 
+WATCHDOG_NEEDS_THREE = "watchdog fencing has no effect with fewer than three nodes: add nodes or a fence device"
+
 
 def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, WatchdogNow | None]:
     """Return the watchdog state of each member for which watchdog fencing is configured, keyed by node name.

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels import sbd as level
+from crmsh.levels import sbd_changes
 from crmsh.levels.command_framework import ShellSession
 from manage.actions import sbd
 from manage.cib_backend import FileBackend
@@ -15,6 +16,8 @@ from stonith.sbd import read_settings
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
+
+pytestmark = pytest.mark.slow
 
 SBD = """\
 #!/bin/sh
@@ -27,7 +30,7 @@ case $1 in
 create)
   echo "Timeout (watchdog) : $w" >"$disk"
   echo "Timeout (allocate) : $a\nTimeout (loop)     : $l\nTimeout (msgwait)  : $m" >>"$disk" ;;
-dump) [ -s "$disk" ] && cat "$disk" ;;
+dump) [ -s "$disk" ] && cat "$disk" && echo "UUID : 1$(cat "$MACHINES/$NODE/uuid" 2>/dev/null)" ;;
 list) printf '0\\talpha\\tclear\\t\\n1\\tbeta\\treset\\talpha\\n' ;;
 esac
 """
@@ -45,10 +48,12 @@ FENCING = """\
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Two nodes that share the disks one and two, with sbd installed as Debian has it."""
     monkeypatch.setenv("MACHINES", str(tmp_path))
-    for module in (sbd, level):
+    for module in (sbd, level, sbd_changes):
         monkeypatch.setattr(module, "SETTINGS", str(tmp_path / "default/sbd"))
-    monkeypatch.setattr(level.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
+    monkeypatch.setattr(sbd_changes.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
     programs = {"sbd": SBD, "pgrep": PGREP, "systemctl": SYSTEMCTL, "test": '#!/bin/sh\n[ -e "$2" ]\n'}
+    programs["wipefs"] = '#!/bin/sh\nPATH=/usr/sbin:/sbin:/usr/bin exec wipefs "$@"\n'
+    programs["fence_sbd"] = '#!/bin/sh\ncat "$MACHINES/metadata"\n'
     other_machines(tmp_path, tmp_path / "default", monkeypatch, programs=programs)
     for name in ("alpha", "beta"):
         (tmp_path / name / "default").mkdir(parents=True)
@@ -56,7 +61,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
             f'#SBD_DEVICE=""\nSBD_PACEMAKER=yes\nSBD_WATCHDOG_DEV={tmp_path}/watchdog\n'
         )
     watch(tmp_path)
-    for disk in ("one", "two", "watchdog"):
+    for disk in ("one", "two", "watchdog", "metadata"):
         (tmp_path / disk).touch()
     (tmp_path / "cib.xml").write_text(TWO_NODES)
     return tmp_path
@@ -239,3 +244,53 @@ def test_wizard_reads_msgwait_from_the_disk(root: Path) -> None:
     ran = run(root / "cib.xml", f"script run sbd devices={root}/one -y")
     assert not ran.failed, ran.err
     assert "power_timeout=48" in run(root / "cib.xml", "configure show sbd-fencing").out
+
+
+@pytest.mark.parametrize(
+    "content", [bytes(70_000) + b"raw database", bytes(4086) + b"SWAP-SPACE" + bytes(1 << 20)], ids=["raw", "swap"]
+)
+def test_disk_with_data_is_overwritten_only_with_force(root: Path, content: bytes) -> None:
+    (root / "one").write_bytes(content)
+    assert "the disk is not empty" in run(root / "cib.xml", f"sbd device add {root}/one -y").err
+    assert (root / "one").read_bytes() == content
+    assert not run(root / "cib.xml", f"sbd device add {root}/one -F").failed
+
+
+def test_one_disk_under_two_names_is_rejected(root: Path) -> None:
+    (root / "alias").symlink_to("one")
+    assert "is listed twice" in run(root / "cib.xml", f"sbd device add {root}/one {root}/alias -y").err
+
+
+def test_disk_that_is_not_shared_is_not_configured(root: Path) -> None:
+    (root / "beta/uuid").write_text("other")
+    assert "is not the same disk on all nodes" in run(root / "cib.xml", f"sbd device add {root}/one -y").err
+    assert "SBD_PACEMAKER=yes" in (root / "alpha/default/sbd").read_text()
+
+
+def test_crash_dump_extends_msgwait_and_keeps_other_options(root: Path) -> None:
+    cib, settings = root / "cib.xml", root / "beta/default/sbd"
+    settings.write_text(f"{settings.read_text()}SBD_OPTS=-n beta\n")
+    run(cib, f"sbd device add {root}/one -y")
+    fence_through(root, "one")
+    assert "has no crashdump parameter" in run(cib, "sbd configure crashdump-watchdog-timeout=60").err
+    (root / "metadata").write_text('<parameter name="crashdump"/>')
+    ran = run(cib, "sbd configure crashdump-watchdog-timeout=60")
+    assert 'name="crashdump"' in ran.cib
+    assert "stonith-timeout was raised to 84 s" in ran.err
+    assert 'SBD_OPTS="-n beta -C 60"' in settings.read_text()
+    assert 'name="crashdump"' not in run(cib, "sbd purge crashdump").cib
+    assert 'SBD_OPTS="-n beta"' in settings.read_text()
+    assert "(msgwait)  : 10" in (root / "one").read_text()
+
+
+def test_health_reports_short_msgwait_and_differing_settings(root: Path) -> None:
+    run(root / "cib.xml", f"sbd device add {root}/one -y")
+    fence_through(root, "one")
+    watch(root, "one")
+    (root / "one").write_text("Timeout (watchdog) : 15\nTimeout (msgwait) : 16\n")
+    with (root / "beta/default/sbd").open("a") as settings:
+        settings.write("SBD_PACEMAKER=yes\n")
+    ran = run(root / "cib.xml", "cluster health sbd")
+    assert ran.failed
+    assert "is 16 s, but a node may take 30 s to reset" in ran.err
+    assert "SBD_PACEMAKER differs between the nodes ('no' on alpha, 'yes' on beta)" in ran.err

@@ -1,0 +1,58 @@
+"""Check the nodes' watchdog devices, and load their driver."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from ipc import exit_codes
+from manage.actions.run_on_nodes import run_on
+from manage.actions.shared_disks import TIMEOUT_S, outputs
+from manage.common.tool_error import Failure
+
+DEFAULT = "/dev/watchdog"
+_DRIVER_FILE = Path("/etc/modules-load.d/pacekeeper-watchdog.conf")
+_DRIVER = re.compile(r"\w[\w-]*")
+_LOAD = """set -e
+modprobe "$1"
+[ ! -e /dev/watchdog1 ] || { echo "there are several watchdogs: name the device instead of its driver" >&2; exit 1; }
+mkdir -p "${2%/*}"
+echo "$1" >"$2"
+"""
+
+
+def is_same_watchdog(first: str, second: str) -> bool:
+    """Return whether two paths name one watchdog. /dev/watchdog is an alias of /dev/watchdog0."""
+    return first == second or {first, second} == {DEFAULT, f"{DEFAULT}0"}
+
+
+def require_watchdog(nodes: Sequence[str], path: str) -> None:
+    """Raise Failure if a node lacks the watchdog device. The device is not opened, because that would arm it."""
+    if missing := [ran.node for ran in run_on(nodes, ["test", "-c", path], TIMEOUT_S) if ran.code]:
+        text = (
+            "if the machine has no hardware watchdog, run 'modprobe softdog' and list the module in /etc/modules-load.d"
+        )
+        raise Failure(exit_codes.ERROR, f"there is no watchdog {path} on {', '.join(missing)}: {text}")
+
+
+def require_driver(nodes: Sequence[str], driver: str) -> None:
+    """Raise Failure if a node lacks the kernel module."""
+    if not _DRIVER.fullmatch(driver):
+        raise Failure(exit_codes.ERROR, f"invalid watchdog '{driver}': expected a device path or a kernel module")
+    outputs(nodes, ["modprobe", "--dry-run", driver], f"find the watchdog driver {driver}")
+
+
+def load_driver(nodes: Sequence[str], driver: str) -> None:
+    """Load a watchdog driver now and at every boot. Raises Failure."""
+    outputs(nodes, ["sh", "-c", _LOAD, "sh", driver, str(_DRIVER_FILE)], f"load the watchdog driver {driver}")
+    require_watchdog(nodes, DEFAULT)
+
+
+def recorded_driver() -> str:
+    """Return the driver that `load_driver` has set up on this machine, or an empty string."""
+    try:
+        driver = _DRIVER_FILE.read_text("ascii", "replace").strip()
+    except OSError:
+        return ""
+    return driver if _DRIVER.fullmatch(driver) else ""
