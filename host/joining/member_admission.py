@@ -18,7 +18,7 @@ from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.corosync import local_corosync as corosync_here
 from host.corosync.config_rollout import Rollout
-from host.joining import corosync_join
+from host.joining import corosync_join, sbd_join
 from host.joining.config_file_transfer import HA_CF, shared_files
 from host.joining.host_facts import addresses_of, this_machine
 from host.joining.interface_matching import offers
@@ -30,6 +30,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import add_node, change_attribute, node_element, set_attribute
+from manage.actions.watchdog_devices import recorded_driver
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
@@ -86,17 +87,24 @@ class MemberAdmission:
             raise Failure(exit_codes.EXISTS, text)
         names = [e.get("value", "") for e in descendants(copy.cib) if e.get("name") == "cluster-name"]
         here, known = this_machine(), copy.node_names()
+        findings = [*self._check_machine(new, known), *about_pending_edits(here.name, trials)]
+        sbd = sbd_join.offer(copy.document, new.name)
+        if sbd and not new.knows_sbd:
+            text = f"the cluster uses SBD, which the Pacekeeper version on {new.name} does not set up"
+            findings.append(Finding(text, "run 'crm sbd status' after the join", refuses=False))
         return Welcome(
             here,
             names[0] if names else "",
             tuple(Member(name, _addresses(name, here)) for name in members),
             links,
             marker,
-            (*self._check_machine(new, known), *about_pending_edits(here.name, trials)),
+            tuple(findings),
             new.name in known,
             engine=engine,
             watchdog=self._fencing_watchdog(),
             voters=voters(copy.document),
+            sbd=sbd,
+            watchdog_driver=recorded_driver(),
         )
 
     def settled_members(self) -> dict[str, FilesTaken]:

@@ -53,6 +53,8 @@ class Machine(Struct, frozen=True):
     """Which of `corosync` and `corosync-qdevice` are installed. None if the version does not support Corosync."""
     can_wait: bool = False
     """Whether its version understands `Busy`."""
+    knows_sbd: bool = False
+    """Whether its version sets up SBD when it joins."""
 
 
 class LinkOffer(Struct, frozen=True):
@@ -89,6 +91,18 @@ class RemoteOffer(Struct, frozen=True):
     """The TCP port on which the remote daemon must listen."""
     is_connected: bool
     """False for a guest node whose resource will be configured later."""
+
+
+class SbdOffer(Struct, frozen=True):
+    """The inviting node's SBD setup."""
+
+    uuids: dict[str, str]
+    """The UUID in the header of each disk."""
+    settings: dict[str, str]
+    watchdog: str
+    crashdump_s: int
+    has_slot: bool = False
+    """Whether a disk already has a slot under the new node's name."""
 
 
 class Finding(Struct, frozen=True):
@@ -185,6 +199,9 @@ class Welcome(Struct, frozen=True, tag=True):
     """The device that the new node needs for watchdog fencing; empty if the cluster does not use that."""
     voters: tuple[str, ...] = ()
     """The nodes that have a vote. Empty if the inviting node's version does not support `LetIn.standby`."""
+    sbd: SbdOffer | None = None
+    watchdog_driver: str = ""
+    """The kernel module to load if the new node has no watchdog."""
 
 
 class Heard(Struct, frozen=True):
