@@ -1,10 +1,11 @@
-"""The check before `crm cluster restart`."""
+"""The checks before `crm cluster restart` and `stop`."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Sequence
 
+from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from crmsh.levels.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
@@ -12,6 +13,8 @@ from host.restarting.cluster_facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
 from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import BackendError
+from manage.configuration.resources_needing_corosync import corosync_dependent_service
+from manage.status.reader import read_status
 
 
 def check(session: ShellSession, nodes: Sequence[str]) -> bool:
@@ -33,3 +36,20 @@ def check(session: ShellSession, nodes: Sequence[str]) -> bool:
         text = f"restarting {', '.join(names)} is not safe, so nothing was stopped (-F restarts anyway)"
         raise CommandError(text, tuple(f"  {risk}" for risk in dict.fromkeys(risks)))
     return True
+
+
+def check_corosync_stop(session: ShellSession, nodes: Sequence[str]) -> None:
+    """Raise CommandError if `nodes` (default: this node) would keep running a resource that needs Corosync."""
+    try:
+        document = session.backend.parsed()
+    except BackendError:
+        return
+    names = {os.uname().nodename if is_local_node(name) else name for name in nodes or ["localhost"]}
+    services = {each.get("id"): corosync_dependent_service(each) for each in document.root.iter("primitive")}
+    for each in (inner for top in read_status(document).resources for inner in top.primitives()):
+        service = services.get(base_name(each.id))
+        if service and not each.managed and (hosts := [node.name for node in each.nodes if node.name in names]):
+            raise CommandError(
+                f"nothing was stopped: {service} would keep running without Corosync, and {hosts[0]} would be fenced",
+                (f"  {base_name(each.id)} is unmanaged. End maintenance first, or run 'heartbeat stop'.",),
+            )
