@@ -14,7 +14,8 @@ _PAIR = re.compile(rb"<nvpair\b(?:\s+[\w:.-]+\s*=\s*(?:\"[^\"]*\"|'[^']*'))*\s*/
 _NAME = re.compile(rb"\sname\s*=\s*(?:\"([^\"]*)\"|'([^']*)')")
 _VALUE = re.compile(rb"(\svalue\s*=\s*)(\"[^\"]*\"|'[^']*')")
 _FREE_TEXT = re.compile(rb'(\s(?:value|description|exit-reason)=")([^"]*)')
-_TRACED_PARAMETER = re.compile(r"(?m)^OCF_RESKEY_([\w.-]+)=(.+)$")
+_TRACED_PARAMETER = re.compile(r"(?m)(?:^|\\n)OCF_RESKEY_([\w.-]+)=(.*?)(?=$|\\n[A-Z_][\w.-]*=)")
+"""A parameter in the environment that a trace lists. A shell may write the list as one line with escaped newlines."""
 RAW = ":raw"
 """The suffix of a pattern whose values are also masked where they appear without their name, as in crmsh."""
 

@@ -340,3 +340,8 @@ def test_raw_rule_masks_a_value_in_all_files(cib: Path, tmp_path: Path) -> None:
 def test_report_fails_if_no_node_sends_data(cib: Path, tmp_path: Path) -> None:
     assert "no node sent any data" in run(cib, f"report -n .invalid {tmp_path}/outage").err
     assert not (tmp_path / "outage.tar.bz2").exists()
+
+
+def test_secret_is_found_in_a_traced_environment_with_escaped_newlines() -> None:
+    trace = f"+ env=$'\\nOCF_RESKEY_ip=\\nOCF_RESKEY_passwd={SECRET}\\nPATH=/bin'\n+ login {SECRET}\n"
+    assert Masking().trace(trace).endswith("+ login ******\n")
