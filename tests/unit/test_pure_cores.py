@@ -37,7 +37,7 @@ SHELLS = {
         "network.link_reconfiguration", "network.link_sender", "network.links", "network.mtu_probes",
         "network.periodic_pings", "network.pings", "network.socket_buffer_sizes", "network.stack_mismatch_detection",
         "network.tcp_streams", "preflight_checks", "realtime_scheduling", "supervision.child_processes", "systemd_unit",
-        "tiebreak.arbiter_daemon", "tiebreak.arbiter_link",
+        "tiebreak.arbiter_daemon", "tiebreak.arbiter_link", "environment_file",
     },
     "lrmd": {
         "__main__", "agent_environment", "agent_finder", "agent_log_errors", "agent_path", "agent_processes",
