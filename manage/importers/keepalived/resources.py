@@ -11,8 +11,11 @@ from manage.importers.keepalived.vrrp_groups import Router, Service
 from manage.importers.proposal import NotImported, Verdict
 
 _MONITOR_S = 5
-_IP_OPTIONS = f"meta failure-timeout=60s {operations(_MONITOR_S)}"
-"""A start fails if the interface disappears before its check notices. That must not ban the node permanently."""
+_IP_OPTIONS = f"meta failure-timeout=60s {operations(_MONITOR_S)} tolerated-failures=1"
+"""A start fails if the interface disappears before its check notices. That must not ban the node permanently.
+
+The monitor tolerates one error, so that the check notices a disabled interface first. A restart would enable it again.
+"""
 _VMAC_OPTIONS = f"meta failure-timeout=15min {operations(_MONITOR_S)}"
 """Retries are rare, because each one interrupts the service if a switch drops the virtual MAC address."""
 _LABEL_LETTERS = 15

@@ -611,6 +611,11 @@ def test_script_security_requires_the_default_user_and_is_reported():
     assert "does not repeat this check" in said(proposal, Verdict.DIFFERS)
 
 
+def test_address_leaves_a_disabled_interface_to_the_link_check():
+    monitor = imported(instance())[1].find("ip-192.0.2.10").find(".//op[@name='monitor']")
+    assert monitor.find(".//nvpair[@name='tolerated-failures']").get("value") == "1"
+
+
 def test_interface_needs_an_address_of_its_own_unless_the_source_address_is_configured():
     found = parameters(instance() + instance(name="six", address="fd00::1", number=52))
     assert found["track-link-eth0"].items() >= {"ip_version": "4", "rise": "4", "virtual_ips": "192.0.2.10"}.items()
