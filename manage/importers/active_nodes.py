@@ -84,7 +84,7 @@ def plan_start(
         group = service.group
         seen = Evidence(was_active=[service.last_node]) if service.last_node else evidence.get(group, Evidence())
         active = seen.is_active or seen.was_active
-        advice = f"add '--start-on {group}=NODE' to the import"
+        advice = f"add '--start-on {group}=NODE' before the file names"
         if node := requested.get(group) or (active[0] if len(active) == 1 else ""):
             plan.nodes[group] = node
             plan.notes.append(_start_note(service, node, seen, is_requested=group in requested))
@@ -113,7 +113,7 @@ def _start_note(service: MigratedService, node: str, seen: Evidence, *, is_reque
         verdict, text = Verdict.DIFFERS, f"{text}, and then fails back to its preferred node"
     if not is_requested and seen.was_active != [node]:
         verdict = Verdict.TO_DO
-        text += f". The journal does not record this, so add '--start-on {service.group}={node}' to the import"
+        text += f". The journal does not record this, so add '--start-on {service.group}={node}' before the file names"
     return PreviewNote(verdict, service.place, text)
 
 

@@ -129,7 +129,7 @@ def change_over(site: Site, first: str, second: str) -> None:
         site.do(block("from-keepalived.md", "the MASTER last"), name)
         site.do("sleep 1; : >/var/log/told", name)
     option = "--start-on node1" * ("track_process" in first)  # In the lab, keepalived never became MASTER.
-    output = site.do(f"{importing.commands[0]} {option} 2>&1", "node1")
+    output = site.do(importing.commands[0].replace(" import ", f" import {option} ") + " 2>&1", "node1")
     assert "WARNING" not in output
     assert "starts on node1" in output
     served_by(site, "node1")
