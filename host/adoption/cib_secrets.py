@@ -54,7 +54,7 @@ def missing(document: Document, values: Values) -> Iterator[str]:
     """Yield a warning for each secret parameter that has no value on this node."""
     for primitive in document.root.iterfind("configuration/resources//primitive"):
         for pair in primitive.iterfind(f"instance_attributes/nvpair[@value='{MARK}']"):
-            resource, name = primitive.get("id"), pair.get("name")
+            resource, name = primitive.get("id"), pair.get("name", "")
             if f"{resource}/{name}" not in values:
                 yield (
                     f"this node cannot run {resource}, because the secret parameter {name} is missing "

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from enum import Enum
 from itertools import groupby
 
@@ -90,7 +90,7 @@ class MigratedService(Struct, frozen=True):
 
     group: str
     place: Place
-    tests: dict[str, ActivityTests | None]
+    tests: Mapping[str, ActivityTests | None]
     """The nodes that can run the group, each with its tests if the node can be queried."""
     is_sticky: bool
     """Whether the active node depends on earlier failovers, so that the configuration does not determine it."""
