@@ -49,11 +49,6 @@ def property_warnings(document: Document) -> Iterator[str]:
         for name in names:
             if name in CLUSTER_NAMES_OF_3 and (why := OPTION_BY_NAME[CLUSTER_NAMES_OF_3[name]].ignored):
                 yield f"{name} is accepted but has no effect: {why}"
-        if properties.find("rule") is not None:
-            yield (
-                f"the property set {properties.get('id')} has a rule, so only the scheduler uses it. The controller "
-                f"and the fencer ignore its values of {', '.join(names)}"
-            )
     if root.get("remote-clear-port", "0") != "0":
         yield "remote-clear-port is ignored, because remote administration requires TLS"
     if root.get("remote-tls-port", "0") != "0":
