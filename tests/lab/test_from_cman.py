@@ -6,6 +6,7 @@ import pytest
 
 from lab.probe import boottime_ms
 from tests.lab.conftest import ClusterMaker, TestCluster
+from tests.unit.manage.test_import_cman import clustat
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=20, watches=("manage/importers/cman/",))]
 
@@ -25,7 +26,7 @@ def address_in(cluster: TestCluster) -> str:
     return cluster.lab["node1"].address.rpartition(".")[0] + ".240"
 
 
-def take_over(cluster: TestCluster, manager: str, *scripts: str, disk: str = "") -> None:
+def take_over(cluster: TestCluster, manager: str, *scripts: str, disk: str = "", state: str = "") -> None:
     """Start without any configuration, and import. The first method of each node is a board that has gone dark."""
     lab = cluster.lab
     (lab.directory / "script").write_text(INIT_SCRIPT)
@@ -50,7 +51,8 @@ def take_over(cluster: TestCluster, manager: str, *scripts: str, disk: str = "")
     )
     assert lacking.returncode
     assert "there is no agent 'service:no-" in lacking.stderr
-    done = lab["node1"].run(["crm", "configure", "import", "-"], stdin=text)
+    (saved := lab.directory / "clustat.xml").write_text(state)
+    done = lab["node1"].run(["crm", "configure", "import", "-", *([str(saved)] if state else [])], stdin=text)
     assert "not-for-the-screen" not in done.stdout + done.stderr
 
 
@@ -150,6 +152,31 @@ def test_front_end_restarts_in_place_and_does_not_fail_back(make_cluster: Cluste
     lab["node2"].run(["crm_resource", "--wait"])
     assert pid_of(cluster, "node1", "core") == core
     assert lab.at_once(lambda node: node.has_address(address)) == ["node1"]
+
+
+def test_services_start_where_they_ran_and_respect_an_exclusive_service(make_cluster: ClusterMaker) -> None:
+    cluster = make_cluster(3, start=False)
+    options = {"db": 'exclusive="1"', "web": 'domain="front"', "mail": ""}
+    front = domain("front", 'ordered="1"', "node2", "node3", "node1")
+    manager = f"<failoverdomains>{front}</failoverdomains>" + "".join(
+        f'<service name="{name}" {more}><script name="{name}" file="/etc/init.d/{name}"/></service>'
+        for name, more in options.items()
+    )
+    state = clustat(db="started node3.example.org", web="started node2.example.org", mail="started node1.example.org")
+    take_over(cluster, manager, *options, state=state)
+    wait_for(cluster, {"script-db": "node3", "script-web": "node2", "script-mail": "node1"}, "node1")
+    db, mail = pid_of(cluster, "node3", "db"), pid_of(cluster, "node1", "mail")
+
+    cluster.lab["node1"].run(["crm", "-F", "node", "standby", "node2"])
+    wait_for(cluster, {"script-web": "node1"}, "node1")
+    assert pid_of(cluster, "node3", "db") == db
+
+    cluster.lab["node1"].run(["crm", "-F", "-w", "node", "standby", "node3"], check=False)
+    cluster.lab.wait_for("db has stopped", lambda: not pid_of(cluster, "node3", "db"))
+    assert "db-without-" in cluster.lab["node1"].run(["crm", "explain", "db"]).stdout
+    cluster.lab["node1"].run(["crm", "node", "online", "node2"])
+    wait_for(cluster, {"script-db": "node2", "script-web": "node1"}, "node1")
+    assert pid_of(cluster, "node1", "mail") == mail
 
 
 def test_service_moves_when_a_heuristic_or_link_fails(make_cluster: ClusterMaker) -> None:
