@@ -61,7 +61,7 @@ READ_STANDARD_INPUT = (
     "crm_verify -p",
 )
 EXEMPT = re.compile(
-    r"\S+ --(output-to|as-html|pid-file|save-\w+|logfile)|corosync-cmapctl -p"
+    r"\S+ --(output-to|as-html|pid-file|external-agent|save-\w+|logfile)|corosync-cmapctl -p"
     r"|crm (\w+ (save|graph)|cluster (backup|join)|history source|ra test)"
 )
 """Matches the commands that write, execute or stream their file. The join token has its own test."""
