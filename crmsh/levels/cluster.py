@@ -176,6 +176,8 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
     Corosync is stopped only after Pacekeeper has stopped on all of them, because a node that is still stopping may need
     the other nodes' votes for quorum.
     """
+    if action != "start" and not session.force:
+        cluster_restart.check_corosync_stop(session, nodes)
     remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:
@@ -426,8 +428,8 @@ LEVEL = Level(
                 "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
         Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,
                 example="check"),
-        Command("health", cluster_health.health, "health [--quiet] [--json]",
-                "report problems and risks, with their remedies", arguments=("--quiet|--json",), repeat=True,
+        Command("health", cluster_health.health, "health [--quiet] [--json] | sbd [--fix]",
+                "report problems and risks, with their remedies", arguments=("--quiet|--json|sbd|--fix",), repeat=True,
                 example="health --quiet"),
         Command("drill", cluster_drill.drill,
                 "drill [--pairs] [--json] [--random HOURS] [--move|--stop|--reset] [NODE…]",

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from crmsh.levels import cluster_firewalld, cluster_init_nodes
+from crmsh.levels import cluster_firewalld, cluster_init_nodes, cluster_init_sbd
 from crmsh.levels.cluster_info import MachineSetup, machine_setup
 from crmsh.levels.cluster_init_options import InitOptions, Stage, for_new_cluster, named_stage, parse_arguments
 from crmsh.levels.cluster_join import (
@@ -195,6 +195,7 @@ def _print_hints(session: ShellSession, wishes: InitOptions) -> None:
     if wishes.engine is None and local_corosync.is_installed():
         session.info("the cluster uses the native stack: to use Corosync, see 'crm help cluster engine'")
     if not any(stage.name == "sbd" for stage in wishes.stages):
+        cluster_init_sbd.print_hint(session)
         _warn_about_fencing(session)
 
 

@@ -6,7 +6,13 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from crmsh.levels import cluster_firewalld, cluster_init_admin, cluster_qdevice
+from crmsh.levels import (
+    cluster_firewalld,
+    cluster_init_admin,
+    cluster_init_filesystem,
+    cluster_init_sbd,
+    cluster_qdevice,
+)
 from crmsh.levels.cluster_join import VALID, parse_minutes
 from crmsh.levels.command_framework import CommandError, Completion, ShellSession
 from crmsh.levels.setup_options import (
@@ -43,6 +49,8 @@ class Stage(Struct, frozen=True):
     """Raises Failure before anything is changed."""
     set_up: Step
     needs_corosync: bool = False
+    shared: tuple[Option, ...] = ()
+    """The `options` that another stage has too, and that therefore do not select this stage."""
 
 
 def _without_ssh(step: Callable[[ShellSession, Parsed], object]) -> Step:
@@ -57,6 +65,23 @@ STAGES = (
         cluster_qdevice.check,
         cluster_qdevice.set_up,
         needs_corosync=True,
+    ),
+    Stage(
+        cluster_init_sbd.STAGE,
+        cluster_init_sbd.OPTIONS,
+        _without_ssh(cluster_init_sbd.check),
+        _without_ssh(cluster_init_sbd.set_up),
+    ),
+    *(
+        Stage(
+            name,
+            (option, *cluster_init_filesystem.OPTIONS),
+            _without_ssh(cluster_init_filesystem.check),
+            _without_ssh(cluster_init_filesystem.set_up),
+            needs_corosync=True,
+            shared=cluster_init_filesystem.OPTIONS,
+        )
+        for name, option in cluster_init_filesystem.STAGES.items()
     ),
     Stage(
         cluster_init_admin.STAGE,
@@ -139,7 +164,9 @@ def for_new_cluster(options: Parsed) -> InitOptions:
     transport = options.get("transport", TRANSPORTS[0])
     if transport not in TRANSPORTS:
         raise CommandError(f"init: -t '{transport}': expected {', '.join(TRANSPORTS)}")
-    stages = [stage for stage in STAGES if any(options.has(each.key) for each in stage.options)]
+    stages = [stage for stage in STAGES if any(options.has(each.key) for each in {*stage.options} - {*stage.shared})]
+    unused = [each for each in _STAGE_OPTIONS if not any(each in stage.options for stage in stages)]
+    reject_options("init", unused, options, "a cluster that has no cluster filesystem: add -g or -o")
     deadtime = options.get("deadtime")
     return InitOptions(
         name=options.get("name"),

@@ -31,7 +31,7 @@ def this_machine() -> Machine:
     now_ms = time.time_ns() // 1_000_000
     of_corosync = tuple(filter(real_program, ("corosync", "corosync-qdevice")))
     here = (os.uname().nodename, VERSION, now_ms, tuple(interfaces()))
-    return Machine(*here, knows_ipv6=True, knows_remote=True, of_corosync=of_corosync, can_wait=True)
+    return Machine(*here, knows_ipv6=True, knows_remote=True, of_corosync=of_corosync, can_wait=True, knows_sbd=True)
 
 
 def interfaces() -> Iterator[Interface]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from ipaddress import ip_address
@@ -15,7 +14,7 @@ from heartbeat.ip_addresses import is_ipv6, is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
 from host.corosync import service_control
 from host.install.system_setup import release_unit
-from host.joining import node_service_control, remoted_control
+from host.joining import node_service_control, remoted_control, sbd_join
 from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import ClusterBusy, InviterConnection
 from host.joining.host_facts import addresses_of, this_machine
@@ -43,6 +42,7 @@ from host.joining.token import JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import read_copy
+from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE
 from manage.cib_backend import Backend, BackendError
 from manage.common.tool_error import Failure
 
@@ -135,7 +135,10 @@ def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interfac
 def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Finding]:
     yield from about_versions(here, welcome.machine)
     yield from about_clocks(here, welcome.machine, travelled_ms)
-    if welcome.watchdog and not os.path.exists(welcome.watchdog):
+    yield from sbd_join.findings(welcome)
+    if welcome.watchdog and {*welcome.voters} - {here.name} == {welcome.machine.name}:
+        yield Finding(WATCHDOG_NEEDS_THREE, refuses=False)
+    if welcome.watchdog and not sbd_join.can_provide_watchdog(welcome.watchdog, welcome.watchdog_driver):
         text = f"the cluster uses watchdog fencing, but {here.name} has no {welcome.watchdog} and could not be fenced"
         yield Finding(
             text, "load the driver for its hardware watchdog with 'modprobe DRIVER'; see 'crm help manual sbd'"
@@ -183,6 +186,7 @@ def join_as_member(
         if on_corosync:
             service_control.make_log_directory()
         tell("starting this node")
+        sbd_join.set_up(examined.welcome)
         node_service_control.start()
         if on_corosync:
             service_control.sync_qdevice()
@@ -190,6 +194,7 @@ def join_as_member(
     except BaseException:
         roll_back_join(entrance)
         raise
+    sbd_join.commit()
 
 
 def has_joined(backend: Backend, name: str) -> bool:
@@ -209,6 +214,7 @@ def roll_back_join(entrance: JoinFiles) -> None:
         node_service_control.stop()
         if entrance.is_of_corosync:
             service_control.stop()
+        sbd_join.roll_back()
     entrance.roll_back()
     release_unit()
 
