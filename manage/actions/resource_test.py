@@ -114,7 +114,7 @@ class ResourceTester:
         self.bans = list(bans)
 
     def _confirm_stopped(self, tested: list[str]) -> None:
-        """Probe all nodes. On an untested node that cannot be probed, the cluster's status is sufficient."""
+        """Probe all nodes. The cluster's status is sufficient only for an untested node that is known to be offline."""
         document, live = self._backend.parsed(), self._backend.live
         cluster, members = cluster_of(document, int(time.time())), voters(document)
         for node in dict.fromkeys([*tested, *members, *remote_nodes(document)]):
@@ -128,7 +128,11 @@ class ResourceTester:
                 else:
                     ran = self._call("check", name, node)
                     is_stopped = ran.code in (OcfExit.NOT_RUNNING, OcfExit.NOT_INSTALLED)
-                    if live and (not ran.reached or ran.code == exit_codes.DISCONNECT):
+                    if (
+                        online is not None
+                        and not online.answer
+                        and (not ran.reached or ran.code == exit_codes.DISCONNECT)
+                    ):
                         is_stopped = resource_is(cluster, name, "stopped", node).answer is True
                 if not is_stopped:
                     text = f"cannot confirm that '{name}' is stopped on {node}, so nothing was started"

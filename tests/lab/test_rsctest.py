@@ -35,7 +35,7 @@ def test_nothing_else_starts_a_resource_during_its_test(tmp_path) -> None:
     with Lab.create(["node1", "node2"]) as lab:
         (tmp_path / "Layer").write_text(AGENT)
         lab.install_script(tmp_path / "Layer", "/usr/lib/ocf/resource.d/lab/Layer")
-        lab.write_cluster_files(HA_CF, f"auth 1\n1 sha256 {'0123456789abcdef' * 4}\n")
+        lab.write_cluster_files(HA_CF, f"auth 1\n1 aes256-gcm {'0123456789abcdef' * 4}\n")
         lab.boot()
         lab.start()
 

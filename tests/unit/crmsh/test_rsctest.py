@@ -25,6 +25,7 @@ clone disks disk meta promotable=true
 history n1 db stop 0
 history n2 db stop 0
 """
+DOWN = "state n2 in_ccm=false crmd=offline join=down"
 BAN = "cli-ban-rsctest-db"
 
 
@@ -82,9 +83,9 @@ def test_nothing_is_started_if_a_probe_finds_the_resource(nodes, words):
 
 @pytest.mark.parametrize(
     ("change", "is_safe"),
-    [("", True), ("option maintenance-mode=true", False), ("state n2 in_ccm=false crmd=offline join=down", False)],
+    [("", False), (DOWN, False), (f"{DOWN} expected=down", True)],
 )
-def test_an_unreachable_node_needs_a_reliable_status(nodes, change, is_safe):
+def test_an_unreachable_node_must_have_left_cleanly(nodes, change, is_safe):
     nodes.write(change)
     nodes.results["check db n2"] = 255
     assert (not nodes.test("db n1").failed, bool(nodes.changes)) == (is_safe, is_safe)
