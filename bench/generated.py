@@ -72,6 +72,14 @@ def mixed(nodes: int, primitives: int, situation: Situation = "idle", *, fencing
     return made.document(states, defaults=_STICKY)
 
 
+def chain(primitives: int, situation: Situation = "idle", score: str = "INFINITY") -> str:
+    """Return a CIB of three nodes in which each primitive is colocated with the previous one."""
+    made = _Cluster(3, runs=True, fencing=False)
+    made.add_chain(range(primitives), score)
+    states = "".join(made.state(number, name, situation) for number, name in enumerate(made.nodes, 1))
+    return made.document(states, defaults=_STICKY)
+
+
 def with_utilization(document: str, strategy: str) -> str:
     """Add a placement strategy and memory utilization to a generated CIB. Every node has enough capacity."""
 
@@ -131,6 +139,16 @@ class _Cluster:
                     'score="100"/>'
                 )
             self._places[f"r{number}"] = place
+
+    def add_chain(self, numbers: range, score: str) -> None:
+        """Add a chain of colocated primitives. They run on node2, or on alternate nodes if the score is negative."""
+        for number in numbers:
+            self._resources.append(_primitive(number))
+            self._places[f"r{number}"] = self.nodes[number % 2 if score.startswith("-") else 1]
+        self._constraints += (
+            f'<rsc_colocation id="c{number}" rsc="r{number}" with-rsc="r{number - 1}" score="{score}"/>'
+            for number in numbers[1:]
+        )
 
     def add_groups(self, numbers: range, size: int) -> None:
         """Add groups with `size` members each."""

@@ -1,9 +1,9 @@
 """Measures the scheduler's CPU time on generated clusters and compares it with Pacemaker's crm_simulate.
 
-usage: python -m bench.scheduling [--largest N] [--repeat N]
+usage: python -m bench.scheduling [--largest N] [--repeat N] [--chains]
 
 In the case `start`, every resource must be probed and started. In `lost`, all are running and one node has failed. The
-`mixed` cases use all kinds of resource (see bench.generated).
+`mixed` cases use all kinds of resource (see bench.generated). --chains measures one chain of colocations instead.
 
 Pacekeeper is measured in a running worker, as on a DC, both with and without loading the CIB. Pacemaker's scheduler
 daemon cannot be called directly, so the whole crm_simulate process is measured. Its time for an empty cluster is
@@ -24,7 +24,7 @@ from types import TracebackType
 
 import msgspec
 
-from bench.generated import SITUATIONS, cluster, mixed, without
+from bench.generated import SITUATIONS, chain, cluster, mixed, without
 from bench.pacemaker_cluster import TOOLS, missing, versions
 from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
@@ -37,6 +37,7 @@ SIZES = (10, 100, 1000)
 NODES = (3, 16)
 MIXED = ((3, 20), (8, 300), (16, 1000))
 """Nodes and primitives of the clusters with resources of every kind."""
+CHAINS = (250, 500, 1000)
 NOW = 1_700_000_000
 
 
@@ -57,6 +58,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.scheduling", description=__doc__)
     parser.add_argument("--largest", type=int, default=SIZES[-1], help="maximum number of primitives")
     parser.add_argument("--repeat", type=int, default=5)
+    parser.add_argument("--chains", action="store_true")
     options = parser.parse_args()
     clean_up_on_sigterm()
     print_line(machine())
@@ -67,8 +69,9 @@ def main() -> int:
         if not reason:
             floor = statistics.median(_simulate_ms(_written(path, cluster(0, 1))) for _ in range(options.repeat))
             print_line(f"{versions()}; crm_simulate on an empty cluster: {floor:.0f} ms")
+        measure = _measure_chains if options.chains else _measure
         try:
-            figures = list(_measure(path, options.largest, options.repeat, with_peer=not reason))
+            figures = list(measure(path, options.largest, options.repeat, with_peer=not reason))
         except KeyboardInterrupt:
             return 130
     print_line("\n" + _report(figures))
@@ -88,6 +91,13 @@ def _measure(path: Path, largest: int, repeat: int, *, with_peer: bool) -> Itera
         for situation in SITUATIONS:
             file = _written(path, mixed(nodes, size, situation))
             yield _figure(f"mixed {situation}", size, nodes, file, repeat, with_peer)
+
+
+def _measure_chains(path: Path, largest: int, repeat: int, *, with_peer: bool) -> Iterator[Figure]:
+    for score in ("INFINITY", "100"):
+        for size in (size for size in CHAINS if size <= largest):
+            file = _written(path, chain(size, "lost", score))
+            yield _figure(f"chain of score {score}, lost", size, 3, file, repeat, with_peer)
 
 
 def _figure(question: str, primitives: int, nodes: int, file: Path, repeat: int, with_peer: bool) -> Figure:

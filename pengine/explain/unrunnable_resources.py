@@ -8,6 +8,7 @@ from __future__ import annotations
 from cib.values.scalars import INFINITY
 from ipc.status_notices import Notices, state_topic
 from pengine.constants import PRIMITIVE, RUNNABLE, STARTED, STOPPED
+from pengine.document.cluster_state import ResourceDefinition
 from pengine.explain.ban_reasons import freezing_ticket_constraint, is_blocked_multiply_active
 from pengine.placement.colocations import this_with_colocations
 from pengine.working_set.action_creation import first_action
@@ -17,14 +18,19 @@ from pengine.working_set.cluster_model import Cluster, Resource
 def unrunnable_notices(cluster: Cluster) -> Notices:
     """Return a notice for each resource that is blocked, or that should be active but cannot start."""
     sentences: Notices = {}
+    any_unsupported = any(map(_has_unsupported, cluster.state.resources))
     for resource in cluster.resources:
-        _collect(cluster, resource, sentences)
+        _collect(cluster, resource, sentences, any_unsupported)
     return sentences
 
 
-def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
+def _has_unsupported(definition: ResourceDefinition) -> bool:
+    return bool(definition.not_run) or any(map(_has_unsupported, definition.children))
+
+
+def _collect(cluster: Cluster, resource: Resource, sentences: Notices, any_unsupported: bool) -> None:
     for child in resource.children:
-        _collect(cluster, child, sentences)
+        _collect(cluster, child, sentences, any_unsupported)
     if resource.kind != PRIMITIVE or resource.removed or resource.not_run:
         return  # unsupported resources already have a notice
     if resource.found.blocked:
@@ -34,7 +40,7 @@ def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
         return
     if resource.placement.assigned is None:
         if not cluster.options.stop_all_resources:
-            partner = _partner_not_run(resource, set())
+            partner = _partner_not_run(resource, set()) if any_unsupported else ""
             why = (
                 f"it is colocated with {partner}, which needs an unsupported agent class"
                 if partner

@@ -7,6 +7,7 @@ from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED
 from pengine.placement.assignment_interface import Assigner
 from pengine.placement.bundle_promotion import last_host, postpone_relocated_replicas
 from pengine.placement.clone_instances import distribute_instances, sort_by_number, sort_instances
+from pengine.placement.colocation_chains import ColocationChains
 from pengine.placement.colocation_scores import add_dependent_preferences
 from pengine.placement.colocations import add_colocation, this_with_colocations, with_this_colocations
 from pengine.placement.node_ranking import find_guests, find_usable_nodes
@@ -31,6 +32,7 @@ class ClusterAssigner(Assigner):
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
+        self.chains = ColocationChains(cluster)
 
     def assign(self, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> Node | None:
         """Assign a resource and return its node, or None for a clone or bundle. See `Assigner.assign`."""

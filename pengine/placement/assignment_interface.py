@@ -6,11 +6,14 @@ the different kinds call each other through this interface, which avoids import 
 
 from __future__ import annotations
 
+from pengine.placement.colocation_chains import ColocationChains
 from pengine.working_set.cluster_model import Node, Resource
 
 
 class Assigner:
     """Chooses nodes for resources."""
+
+    chains: ColocationChains
 
     def assign(self, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> Node | None:
         """Choose a node for a resource and return it. The resources that it depends on are assigned first.

@@ -47,6 +47,11 @@ def score_factor(score: int) -> float:
     return to_float32(score / INFINITY)
 
 
+def chained_factor(factor: float, colocation: Colocation) -> float:
+    """Return the weight of a colocation that is reached through a chain of colocations with the weight `factor`."""
+    return to_float32(to_float32(factor * colocation.score) / INFINITY)
+
+
 def any_available(cluster: Cluster, scores: list[int]) -> bool:
     """Return whether any available node has a non-negative score."""
     usable = cluster.usable
@@ -113,7 +118,7 @@ def add_matching_scores(
             along_primaries=along_primaries,
         )
     else:
-        work = _add_one_source(cluster, source, target, scores, colocation, factor, nonnegative)
+        work = add_one_source(cluster, source, target, scores, colocation, factor, nonnegative)
         result = _add_chain(cluster, source, target, scores, work, factor, active, nonnegative, along_primaries)
     source.placement.guard = False
     return result
@@ -145,7 +150,7 @@ def _add_chain(
                 target,
                 work,
                 colocation,
-                to_float32(to_float32(factor * colocation.score) / INFINITY),
+                chained_factor(factor, colocation),
                 active=True,
                 nonnegative=nonnegative,
                 along_primaries=along_primaries,
@@ -157,7 +162,7 @@ def _add_chain(
     return work
 
 
-def _add_one_source(
+def add_one_source(
     cluster: Cluster,
     source: Resource,
     target: Resource,
@@ -166,6 +171,7 @@ def _add_one_source(
     factor: float,
     nonnegative: bool,
 ) -> list[int]:
+    """Return the node scores of `target`, adjusted by the weighted preferences of `source` alone."""
     wishes = _source_preferences(cluster, source, target, colocation)
     work = scores[:]
     deltas: dict[int, int] = {}

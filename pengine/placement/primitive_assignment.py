@@ -8,11 +8,7 @@ from __future__ import annotations
 from cib.values.scalars import INFINITY, MINUS_INFINITY
 from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, STARTED, STOPPED
 from pengine.placement.assignment_interface import Assigner
-from pengine.placement.colocation_scores import (
-    add_dependent_preferences,
-    any_available,
-    apply_colocation,
-)
+from pengine.placement.colocation_scores import any_available, apply_colocation
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.node_ranking import best_nodes, find_usable_nodes
 from pengine.placement.remote_node_evacuation import evacuating_member
@@ -80,7 +76,7 @@ def _apply_colocations(cluster: Cluster, assigner: Assigner, resource: Resource,
                 apply_as_dependent(cluster, assigner, resource, colocation, stop_if_fail)
         for colocation in as_primary:
             if (abs(colocation.score) >= INFINITY) == mandatory:
-                add_dependent_preferences(cluster, resource, colocation)
+                assigner.chains.add_dependent_preferences(resource, colocation)
 
 
 def _may_have_colocations(resource: Resource) -> bool:

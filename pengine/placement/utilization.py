@@ -52,17 +52,17 @@ def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
     return best
 
 
-def _colocated(resource: Resource) -> list[Resource]:
-    """Return a resource and all resources that must run on the same node, in the reverse order of the search."""
-    found: list[Resource] = []
+def _colocated(resource: Resource) -> set[Resource]:
+    """Return a resource and all resources that must run on the same node."""
+    found: set[Resource] = set()
     _find_colocated(resource, resource, found)
     return found
 
 
-def _find_colocated(resource: Resource, origin: Resource, found: list[Resource]) -> None:
+def _find_colocated(resource: Resource, origin: Resource, found: set[Resource]) -> None:
     if resource in found:
         return
-    found.insert(0, resource)
+    found.add(resource)
     for colocation in this_with_colocations(resource):
         other = colocation.primary
         if other is origin or colocation.score < INFINITY:
@@ -79,7 +79,7 @@ def _find_colocated(resource: Resource, origin: Resource, found: list[Resource])
             _follow(other, origin, found)
 
 
-def _follow(resource: Resource, origin: Resource, found: list[Resource]) -> None:
+def _follow(resource: Resource, origin: Resource, found: set[Resource]) -> None:
     if resource in found:
         return
     _find_colocated(resource, origin, found)
@@ -88,7 +88,7 @@ def _follow(resource: Resource, origin: Resource, found: list[Resource]) -> None
             _find_colocated(member, origin, found)
 
 
-def _sum_of(resources: list[Resource]) -> dict[str, int]:
+def _sum_of(resources: set[Resource]) -> dict[str, int]:
     needs: dict[str, int] = {}
     for resource in resources:
         if resource.placement.unassigned:
@@ -96,7 +96,7 @@ def _sum_of(resources: list[Resource]) -> dict[str, int]:
     return needs
 
 
-def _add_needs(resource: Resource, counted: list[Resource], needs: dict[str, int]) -> None:
+def _add_needs(resource: Resource, counted: set[Resource], needs: dict[str, int]) -> None:
     if resource.kind == PRIMITIVE:
         for name, value in resource.utilization.items():
             needs[name] = needs.get(name, 0) + value

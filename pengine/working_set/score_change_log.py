@@ -79,6 +79,15 @@ class Ledger:
         self._bans[len(self._rows)] = indices
         self._rows.append((resource, -1, source, constraint, MINUS_INFINITY, MINUS_INFINITY))
 
+    @property
+    def position(self) -> int:
+        """The number of score changes recorded so far."""
+        return len(self._rows)
+
+    def resources_since(self, position: int) -> set[str]:
+        """Return the IDs of the resources whose scores have changed since the ledger was at `position`."""
+        return {row[0] for row in self._rows[position:]}
+
     def choose(self, resource: str, index: int, rule: str, tied: tuple[tuple[int, int], ...]) -> None:
         """Record how a primitive's node was chosen, replacing any earlier record. See `NodeChoice`."""
         self._choices[resource] = (index, rule, tied)

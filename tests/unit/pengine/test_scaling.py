@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from bench.generated import SITUATIONS, Situation, mixed
+from bench.generated import SITUATIONS, Situation, chain, mixed
 from cib.document import Document
 from pengine import scheduler
 from pengine.simulation.graph_execution import simulate
@@ -38,6 +38,27 @@ def test_a_clone_takes_twice_the_work_on_twice_the_nodes(clones: str) -> None:
 
 def test_ordered_sets_take_constant_work_per_pair_after_node_loss() -> None:
     assert _exponent(_ordered, 60, 4) <= _EXPONENT_MAX
+
+
+@pytest.mark.parametrize("score", ["INFINITY", "-INFINITY", "1"])
+def test_a_chain_of_colocations_takes_constant_work_per_resource(score: str) -> None:
+    assert _exponent(lambda length: chain(length, "lost", score), 30, 2) <= _EXPONENT_MAX
+
+
+@pytest.mark.parametrize("banned", ["r0", "r{last}"])
+def test_a_chain_with_an_unrunnable_end_takes_constant_work_per_resource(banned: str) -> None:
+    def make(length: int) -> str:
+        name = banned.format(last=length - 1)
+        bans = "".join(f'<rsc_location id="b{n}" rsc="{name}" node="node{n}" score="-INFINITY"/>' for n in (1, 2, 3))
+        return chain(length).replace("<constraints>", f"<constraints>{bans}")
+
+    assert _exponent(make, 40, 2) <= _EXPONENT_MAX
+
+
+@pytest.mark.slow
+def test_a_long_chain_is_not_rejected_as_a_colocation_loop() -> None:
+    outcome = scheduler.schedule(unpack(Document.from_bytes(chain(1500).encode())), _NOW)
+    assert {place.node for place in outcome.placements.values()} == {"node2"}
 
 
 def test_graph_simulation_takes_constant_work_per_action() -> None:
