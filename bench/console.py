@@ -11,8 +11,8 @@ Each column is the CPU time in milliseconds from an event or request to the comp
 - overview, list: the status page and the resource list after the failure
 - again: the status page for a second user
 
---outline measures the first page of a large cluster, which is built from the controller's summary. It runs in a
-separate process to measure memory, and also reports the controller's cost.
+--outline measures the pages of a large cluster that are built from the controller's summary. Each page is requested
+after a cluster change, so nothing is cached. The console runs in a separate process to measure its peak memory.
 """
 
 import argparse
@@ -22,13 +22,14 @@ import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
+from functools import cache
 from pathlib import Path
 from xml.sax.saxutils import quoteattr
 
 import msgspec
 from starlette.testclient import TestClient
 
-from bench.generated import mixed
+from bench.generated import Situation, mixed
 from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
 from cib.patches.patch import Create, Patch
@@ -41,6 +42,8 @@ from console.web.local_login import ENTER, LocalAuthenticator
 from console.web.security_middleware import RequestGuard
 from crmd.messages import AskOutline, Outline
 from crmd.serving.cluster_summary import outline
+from ipc import exit_codes
+from manage.common.tool_error import Failure
 from manage.status.controller_status import ControllerStatus
 from manage.status.incremental_cluster_state import IncrementalState
 from manage.status.recent_events import RecentEvents
@@ -55,6 +58,10 @@ from pengine.wire import Seen
 
 SIZES = ((2, 3), (8, 300), (16, 1000))
 """The (nodes, primitives) sizes. A cloned primitive counts once."""
+PAGES = (
+    *("/resources", "/resources/r3", "/constraints", "/graph", "/nodes", "/nodes/node1"),
+    *("/fencing", "/drafts", "/wizards", "/help"),
+)
 _HOST = "127.0.0.1:7630"
 NOW = 1_700_000_000
 _COLUMNS = ("first page", "reading", "event", "status", "overview", "again", "list")
@@ -72,8 +79,9 @@ def main() -> int:
     print_line(machine())
     sizes = SIZES if arguments.nodes is None else ((arguments.nodes, arguments.primitives),)
     if arguments.outline:
-        head = ["nodes, primitives", "state", "controller", "first page", "memory, MB", "first page, KB"]
-        print_line(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
+        for size in sizes:
+            print_line(_outlined(*size, "idle"))
+            print_line(_outlined(*size, "lost"))
         return 0
     rows = [["nodes, primitives", "state", *_COLUMNS, "overview, KB", "list, KB"]]
     for nodes, primitives in sizes:
@@ -161,22 +169,34 @@ def _measure(document: bytes) -> list[float]:
     return [first, reading, told, after, now, again, rows, *sizes]
 
 
-def _outlined(nodes: int, primitives: int, situation: str) -> list[str]:
+def _outlined(nodes: int, primitives: int, situation: Situation) -> str:
     with paused_gc():
         document = Document.from_bytes(mixed(nodes, primitives, situation, fencing=True).encode())
         cluster = read_cluster(unpack(document, process_zone()), NOW)
         seen = Seen("0.1.1", tuple(services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)))
     answers: list[Outline] = []
-    controller = _spent(lambda: answers.append(outline(AskOutline(1), document, seen)))
+    controller = _spent(lambda: answers.append(outline(AskOutline(1, with_resources=True), document, seen)))
     if not answers[0].stamp:
         sys.exit(f"a cluster of {nodes} nodes and {primitives} primitives is too small for --outline")
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as apart:
-        figures = apart.submit(_first_page, answers[0]).result()
-    return [f"{nodes}, {primitives}", situation, *(f"{each:.0f}" for each in (controller, *figures))]
+        rows = apart.submit(_outlined_pages, answers[0]).result()
+    head = [f"{nodes} nodes, {primitives} primitives, {situation}", "CPU ms", "/ first page", "peak memory, MB"]
+    return table([head, ["controller", f"{controller:.0f}", "", ""], *rows])
 
 
-def _first_page(told: Outline) -> tuple[float, float, float]:
-    def read(known: LoadedCib | None) -> LoadedCib:
+class _Unloaded:
+    """A stand-in for the feed of a large cluster whose whole CIB has not been loaded."""
+
+    backend = None
+    contact = ConnectionStatus("node1", NOW, is_lost=False)
+
+    def read(self, known: LoadedCib | None) -> LoadedCib:
+        raise Failure(exit_codes.UNAVAILABLE, "the page needs the whole CIB")
+
+
+def _outlined_pages(told: Outline) -> list[list[str]]:
+    @cache
+    def read() -> LoadedCib:
         outlined = Outlined(msgspec.msgpack.decode(told.services, type=list[Service]), told.state)
         return LoadedCib(
             Document.from_bytes(told.xml),
@@ -187,14 +207,23 @@ def _first_page(told: Outline) -> tuple[float, float, float]:
             outlined=outlined,
         )
 
-    begun, words = time.process_time(), list[str]()
-    entrance = LocalAuthenticator(SnapshotCache(Cluster(told.xml), read), "bench", words.append)
-    page = TestClient(RequestGuard(application(PageThread()), [_HOST], entrance), f"http://{_HOST}").get(
-        f"{ENTER}{words[-1]}"
-    )
-    assert page.status_code == 200
-    most_kb = Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]
-    return (time.process_time() - begun) * 1000, int(most_kb) / 1000, len(page.content) / 1000
+    words: list[str] = []
+    entrance = LocalAuthenticator(SnapshotCache(_Unloaded(), lambda _: read()), "bench", words.append)
+    browser = TestClient(RequestGuard(application(PageThread()), [_HOST], entrance), f"http://{_HOST}")
+    rows, first = [], 0.0
+    for address in (f"{ENTER}{words[-1]}", *PAGES):
+        read.cache_clear()
+        begun = time.process_time()
+        page = browser.get(address)
+        spent = (time.process_time() - begun) * 1000
+        if page.status_code == 503:
+            rows.append([address, "needs the whole CIB", "", ""])
+            continue
+        assert page.status_code == 200, address
+        first = first or spent
+        most_kb = Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]
+        rows.append([page.url.path, f"{spent:.0f}", f"{spent / first:.1f} x", f"{int(most_kb) / 1000:.0f}"])
+    return rows
 
 
 def _read(document: bytes) -> None:

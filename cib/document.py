@@ -67,16 +67,17 @@ class Document(Tree):
         children = [shell_of(child) if child.tag == "status" else child for child in self.root]
         return enclose(serialise(shell_of(self.root)), [serialise(child) for child in children])
 
-    def to_outline_bytes(self) -> bytes:
+    def to_outline_bytes(self, *, with_resources: bool = False) -> bytes:
         """Serialise only the parts that do not grow with the number of resources: options, nodes and tickets.
 
-        One empty `lrm_resource` is kept per node to show that the node has an operation history.
+        One empty `lrm_resource` is kept per node to show that the node has an operation history. `with_resources` keeps
+        the whole configuration.
         """
+        left_out = ("lrm_resource",) if with_resources else ("resources", "constraints", "tags", "lrm_resource")
 
         def outlined(element: Element) -> bytes:
             if element.tag not in ("cib", "configuration", "status", "node_state", "lrm", "lrm_resources"):
-                is_left_out = element.tag in ("resources", "constraints", "tags", "lrm_resource")
-                return serialise(shell_of(element) if is_left_out else element)
+                return serialise(shell_of(element) if element.tag in left_out else element)
             inner = islice(element.iterchildren("*"), 1 if element.tag == "lrm_resources" else None)
             return enclose(serialise(shell_of(element)), [outlined(child) for child in inner])
 

@@ -38,7 +38,7 @@ from pengine.working_set.cluster_model import Cluster
 class Outlined(Struct, frozen=True):
     """The controller's summary of service states.
 
-    For a large cluster, the console shows it instead of loading all resources.
+    For a large cluster, the console shows it instead of loading the operation histories.
     """
 
     services: list[Service]
@@ -71,7 +71,7 @@ class LoadedCib(Struct, frozen=True):
     part: Part | None = None
     """The user's write permissions if an ACL may hide part of the CIB, otherwise None."""
     outlined: Outlined | None = None
-    """The service summary if the CIB was loaded without resources, otherwise None."""
+    """The service summary if the CIB was loaded without operation histories, otherwise None."""
     cluster: ClusterState | None = None
     """The membership and quorum state reported by the controller."""
     checked: tuple[Finding, ...] = (A_FILE,)

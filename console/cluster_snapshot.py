@@ -49,8 +49,8 @@ NEWEST = 5
 """The number of recent operations on the Status page."""
 A_PART = "your ACL hides part of the cluster, and that part was not checked"
 OUTLINED = (
-    "the configuration was not checked because it is not loaded yet. In a cluster this large, the console "
-    "loads it only when you open another page"
+    "the configuration was not checked because this large cluster is only summarised. To check it, select "
+    "'Load the full status' on the Resources page"
 )
 
 
@@ -108,7 +108,12 @@ class Snapshot:
         """Return whether the snapshot has the complete CIB, which is needed to predict actions and explain
         placement.
         """
-        return self.reading.part is None and self.reading.outlined is None
+        return self.reading.part is None and not self.is_outline
+
+    @property
+    def is_outline(self) -> bool:
+        """Return whether the snapshot has the configuration and the service states, but no resource states."""
+        return self.reading.outlined is not None
 
     @property
     def at(self) -> int:
@@ -123,6 +128,8 @@ class Snapshot:
             with paused_gc():
                 if self.reading.state is not None:
                     return self.reading.state()
+                if self.is_outline:  # Without their histories, the resources would appear to be stopped.
+                    document = Document.from_bytes(document.to_outline_bytes())
                 return unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
         except CibError as error:
             raise Failure(error.rc, error.text, error.details) from None
@@ -153,6 +160,8 @@ class Snapshot:
 
         To save time, it has only as much detail as that list needs.
         """
+        if self.is_outline:
+            return self.brief_status
         locations = [each for each in self._state.constraints if isinstance(each, LocationDefinition)]
         # In other cases, location constraints determine a clone's possible nodes, which needs the full status.
         is_open = self.brief_status.summary.symmetric and not any(
@@ -242,7 +251,7 @@ class Snapshot:
 
     def utilization(self, node: str) -> dict[str, tuple[int | None, int]]:
         """Return a node's capacity (None if unset) and usage for each utilization attribute."""
-        if self.reading.document.root.find("configuration//utilization") is None:
+        if self.is_outline or self.reading.document.root.find("configuration//utilization") is None:
             return {}
         with paused_gc():
             found = next(each for each in self._read().nodes if each.name == node)
@@ -289,7 +298,7 @@ class SnapshotCache:
         return self._origin.backend
 
     def overview(self) -> Snapshot:
-        """Return a snapshot with at least the nodes and services, for the Status page. Raises Failure."""
+        """Return a snapshot with at least the configuration, the cluster nodes and the services. Raises Failure."""
         known = self._outlined
         reading = self._outline(known.reading if known is not None else None)
         if reading is None:

@@ -315,7 +315,7 @@ class ClusterFeed:
         return True
 
     def _handle_outline(self, reply: Outline | Failed) -> bool:
-        if isinstance(reply, Failed) or not reply.stamp:
+        if isinstance(reply, Failed) or not reply.stamp or (reply.xml and not reply.with_resources):
             self._outline = None
             self._subscribe()
             return False
@@ -391,7 +391,8 @@ class ClusterFeed:
         """
         while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
             self._send(AskClusterState(_STATE))
-            self._send(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
+            known = self._outline.stamp if self._outline is not None else ""
+            self._send(AskOutline(_OUTLINE, known, with_resources=True))
             await asyncio.sleep(OUTLINE_S)
         self._outline = None
 

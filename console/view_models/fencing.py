@@ -12,10 +12,11 @@ from console.actions.definitions import Order
 from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice, choices
 from console.view_models.health_findings import Trouble, problems_of
-from console.view_models.resources import Row, failures_by_resource, row_of
+from console.view_models.nodes import outline_has_node_states
+from console.view_models.resources import Row, failures_by_resource, row_of, unloaded_row
 from crmd.recorded.fencer_adapter import devices_of
 from manage.configuration.fencing_check import fencing_device_sets
-from manage.status.model import ClusterStatus, FencingView, NodeView, ResourceView
+from manage.status.model import ClusterStatus, FencingView, NodeView
 from stonith.device import Device, is_same_node
 from stonith.events import DevicesChanged
 from stonith.host_mapping import static_names
@@ -131,25 +132,33 @@ def fencing(snapshot: Snapshot) -> Fencing:
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
     reaches = [_reach(node, configured) for node in status.nodes if node.kind != "guest"]
     by_node = {reach.node: tuple(dict.fromkeys(name for level in reach.levels for name in level)) for reach in reaches}
-    counts = failures_by_resource(snapshot.status)
-    views: dict[str, ResourceView] = {}
-    for view in snapshot.status.resources:
-        views |= {each.id: each for each in view.primitives()}
+    rows = _device_rows(snapshot, {each.id for each in known})
     test = [Order("cluster.fence-test")] if known and snapshot.reading.live is not None else []
     return Fencing(
         enabled=status.summary.fencing_enabled,
         lost=[_lost(snapshot, node, by_node.get(node.name, ())) for node in status.nodes if node.unclean],
         nodes=reaches,
         devices=[
-            DeviceRow(row_of(views[each.id], counts), tuple(dict.fromkeys(static_names(each))))
-            for each in known
-            if each.id in views
+            DeviceRow(rows[each.id], tuple(dict.fromkeys(static_names(each)))) for each in known if each.id in rows
         ],
         by_watchdog=bool(cluster_options(document).watchdog_timeout_ms),
         history=[_attempt(record) for record in status.fencing[:HISTORY_MAX]],
         choices=choices(snapshot, iter(test)),
         findings=problems_of(snapshot, "fencing"),
     )
+
+
+def outline_shows_fencing(snapshot: Snapshot) -> bool:
+    """Return whether the outline of a large cluster shows that no node must be fenced."""
+    return outline_has_node_states(snapshot) and not any(node.unclean for node in snapshot.brief_status.nodes)
+
+
+def _device_rows(snapshot: Snapshot, devices: set[str]) -> dict[str, Row]:
+    if snapshot.is_outline:
+        return {name: unloaded_row(name, "primitive") for name in devices}
+    counts = failures_by_resource(snapshot.status)
+    views = (each for top in snapshot.status.resources for each in top.primitives())
+    return {each.id: row_of(each, counts) for each in views if each.id in devices}
 
 
 def _lost(snapshot: Snapshot, node: NodeView, reached_by: tuple[str, ...]) -> Lost:

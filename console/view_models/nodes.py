@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.configuration import voteless_nodes
+from cib.tree.xml import Element
+from cib.values.attribute_names import FAIL_COUNT
 from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice, choices, for_node
 from console.view_models.health_findings import BUSY, OFF, Trouble, health
-from console.view_models.resources import Row, failures_by_resource, row_of
+from console.view_models.resources import Row, failures_by_resource, row_of, service_rows
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
 from manage.common.crm_syntax_errors import did_you_mean
@@ -85,6 +88,28 @@ def nodes(snapshot: Snapshot) -> list[Node]:
     return [_node(snapshot.brief_status, view) for view in snapshot.brief_status.nodes]
 
 
+def outline_has_node_states(snapshot: Snapshot) -> bool:
+    """Return whether the states of all nodes are known without operation histories.
+
+    The histories determine the states of remote and guest nodes. A failed operation can also make a node unclean, or
+    put it in standby.
+    """
+    document = snapshot.reading.document
+    attributes = document.root.iterfind("status/node_state/transient_attributes/*/nvpair")
+    failed = {name.partition("#")[2] for each in attributes if (name := each.get("name", "")).startswith(FAIL_COUNT)}
+    if failed and ("stop_0" in failed or not {"fence", "standby"}.isdisjoint(_failure_policies(document.root))):
+        return False
+    status = snapshot.brief_status
+    awaited = {name for service in status.services for name in service.awaited}
+    return awaited <= {node.name for node in status.nodes if node.unclean} and not voteless_nodes(document)
+
+
+def _failure_policies(root: Element) -> set[str]:
+    """Return all configured values of `on-fail`."""
+    pairs = (each.get("value", "") for each in root.iterfind("configuration//nvpair[@name='on-fail']"))
+    return {value.lower() for value in (*pairs, *(each.get("on-fail", "") for each in root.iter("op")))}
+
+
 def node_details(snapshot: Snapshot, name: str) -> NodeDetails:
     """Return the details of a node. Raise Failure if it does not exist."""
     status = snapshot.listing
@@ -95,10 +120,14 @@ def node_details(snapshot: Snapshot, name: str) -> NodeDetails:
     counts = failures_by_resource(status)
     ways = fencing_device_sets(devices_of(snapshot.reading.document, concurrent=True), name)
     fenced_by = list(dict.fromkeys(device for way in ways for device in way))
+    if snapshot.is_outline:
+        running = [row for row in service_rows(snapshot) if name in row.nodes]
+    else:
+        running = [row_of(each, counts) for each in view.running if not each.internal]
     return NodeDetails(
         _node(status, view),
         [finding for finding in health(snapshot).findings if finding.node == name and not finding.resources],
-        [row_of(each, counts) for each in view.running if not each.internal],
+        running,
         [Attribute(each.name, shown(each.name, each.value), each.expected) for each in view.attributes],
         fenced_by,
         status.summary.fencing_enabled,

@@ -37,7 +37,7 @@ class AclSnapshot(Snapshot):
         For a user who may read only part of the CIB, the controller supplies the answer. For other users, the console
         evaluates the ACLs in the CIB itself.
         """
-        if self.is_whole:
+        if self.reading.part is None:
             return may_change_status(self.reading.document, self.subject, node)
         return super().may_fence(node)
 

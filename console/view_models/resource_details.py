@@ -10,7 +10,7 @@ from cib.values.scalars import format_score
 from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice, choices, for_resource
 from console.view_models.last_operations import Event, events
-from console.view_models.resources import Row, failures_by_resource, row_of
+from console.view_models.resources import Row, failures_by_resource, row_of, service_row, unloaded_row
 from console.view_models.suggested_fixes import Way, remedy_view
 from ipc import exit_codes
 from manage.common.crm_syntax_errors import did_you_mean
@@ -79,6 +79,8 @@ class ResourceDetails(Struct, frozen=True):
 
 def resource_details(snapshot: Snapshot, name: str) -> ResourceDetails:
     """Return the details of a resource or instance. Raise Failure if it does not exist."""
+    if snapshot.is_outline:
+        return _summary(snapshot, name)
     status = snapshot.listing
     found = find_views(status.resources, name)
     if not found:
@@ -101,9 +103,7 @@ def resource_details(snapshot: Snapshot, name: str) -> ResourceDetails:
         members=[row_of(each, counts) for each in (view.children if len(found) == 1 else found)],
         parts=_parts(explanation) if snapshot.is_whole else [],
         events=[event for one in sorted(primitives) for event in events(done, one)],
-        constraints=text_of(
-            snapshot.copy, [each for each in constraints_of(snapshot.copy.root) if _names_any(each, own)]
-        ),
+        constraints=_constraints(snapshot, own),
         text=text_of(snapshot.copy, own[:1]),
         choices=choices(snapshot, for_resource(snapshot, view, has_failed=bool(row.failures))),
         error_output=[
@@ -112,6 +112,27 @@ def resource_details(snapshot: Snapshot, name: str) -> ResourceDetails:
             if each.error_lines and not primitives.isdisjoint((each.resource, base_name(each.resource)))
         ],
     )
+
+
+def is_configured(snapshot: Snapshot, name: str) -> bool:
+    """Return whether a name is the ID of a configured resource, rather than of an instance or an orphan."""
+    return bool(_configured(snapshot, name))
+
+
+def _summary(snapshot: Snapshot, name: str) -> ResourceDetails:
+    """Return the definition of a configured resource and the state of its service."""
+    own = _configured(snapshot, name)
+    service = next((each for each in snapshot.brief_status.services if own[-1].get("id") in each.resources), None)
+    row, why = unloaded_row(name, str(own[0].tag)), ""
+    if service is not None and service.name == name:
+        row = service_row(service)
+    elif service is not None:
+        why = f"{name} belongs to the service {service.name}, which {service.text}."
+    return ResourceDetails(row, why, (), [], [], [], _constraints(snapshot, own), text_of(snapshot.copy, own[:1]), [])
+
+
+def _constraints(snapshot: Snapshot, resources: list[Element]) -> str:
+    return text_of(snapshot.copy, [each for each in constraints_of(snapshot.copy.root) if _names_any(each, resources)])
 
 
 def _names(view: ResourceView) -> list[str]:

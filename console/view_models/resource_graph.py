@@ -16,7 +16,7 @@ from msgspec import Struct, field
 from cib.tree.xml import Element
 from cib.values.scalars import is_false, score_or
 from console.cluster_snapshot import Snapshot
-from console.view_models.resources import Row, rows
+from console.view_models.resources import Row, rows, unloaded_row
 from manage.configuration.resource_references import constraints_of, references_of
 from manage.configuration.sections import kind_of
 from manage.configuration.show import text_of
@@ -142,7 +142,7 @@ def _in_start_order(boxes: list[GraphBox], edges: list[GraphEdge]) -> list[Graph
 
 def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge]]:
     boxes, edges, top = dict[str, GraphBox](), list[GraphEdge](), ""
-    for row in rows(snapshot.listing):
+    for row in _configured_rows(snapshot.copy.root) if snapshot.is_outline else rows(snapshot.listing):
         top = top if row.depth else row.id
         boxes[row.id] = GraphBox(row.id, row.kind, top, row)
     root = snapshot.copy.root
@@ -165,6 +165,15 @@ def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge
             box.notes.extend(_notes(constraint))
         edges += links
     return boxes, edges
+
+
+def _configured_rows(root: Element) -> Iterator[Row]:
+    """Yield a row without a state for each top-level resource and group member."""
+    for section in root.iter("resources"):
+        for top in section.iterchildren("primitive", "group", "clone", "master", "bundle"):
+            yield unloaded_row(top.get("id", ""), str(top.tag))
+            for member in top.iterchildren("primitive") if top.tag == "group" else ():
+                yield unloaded_row(member.get("id", ""), "primitive", 1)
 
 
 def _edges(constraint: Element, names: list[str]) -> Iterator[GraphEdge]:

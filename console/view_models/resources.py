@@ -12,12 +12,15 @@ from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice as Button
 from console.view_models.action_buttons import row_buttons
 from console.view_models.health_findings import BUSY, OFF
+from console.view_models.services import APPEARANCE
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from manage.status.failures import FailureCount, failure_counts
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, NodeView, ResourceView
+from manage.status.service_health_checks import names_of
 from manage.status.stopped_resources import listed
+from pengine.explain.availability_types import Service
 
 _LEVELS = (WRONG, BUSY, RISK, OFF, WELL)
 ROWS_MAX = 500
@@ -88,7 +91,7 @@ def filter_resources(snapshot: Snapshot, choice: ResourceFilter) -> Chosen:
     members = snapshot.listing.tags.get(choice.tag, ())
     alike = [
         row
-        for row in _sorted(rows(snapshot.listing), choice.sort)
+        for row in _sorted(service_rows(snapshot) if snapshot.is_outline else rows(snapshot.listing), choice.sort)
         if _matches(row, choice) and (not choice.tag or row.id in members)
     ]
     levels = Counter(row.level for row in alike)
@@ -153,6 +156,27 @@ def rows(status: ClusterStatus) -> list[Row]:
     """Return a row for each resource. A clone has one row that summarises its instances."""
     counts = failures_by_resource(status)
     return [row for view in status.resources for row in _with_members(view, counts, 0)]
+
+
+def service_rows(snapshot: Snapshot) -> list[Row]:
+    """Return a row for each service. These replace the rows of the resources in the outline of a large cluster."""
+    return [service_row(each) for each in snapshot.brief_status.services]
+
+
+def service_row(service: Service) -> Row:
+    """Return the row of a service. Its resources are listed in place of an agent, so that a search finds them."""
+    level, word = APPEARANCE[service.state]
+    others = [name for name in names_of(service) if name != service.name]
+    nodes = service.nodes
+    where = f"{len(nodes)} nodes" if len(nodes) > _NODES_MAX else ", ".join(nodes)
+    notes = () if service.state == "runs" else tuple(filter(None, (service.text, service.cause)))
+    label = f"service with {', '.join(others)}" if others else ""
+    return Row(service.name, service.name, "service", label, word.capitalize(), level, where, nodes, notes, (), 0)
+
+
+def unloaded_row(name: str, kind: str, depth: int = 0) -> Row:
+    """Return the row of a resource whose state is not in the outline of a large cluster."""
+    return Row(name, name, kind, "", "State not loaded", OFF, "", (), (), (), depth)
 
 
 def failures_by_resource(status: ClusterStatus) -> dict[str, list[FailureCount]]:

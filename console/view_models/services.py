@@ -15,7 +15,7 @@ from pengine.explain.availability_types import Service, State
 CHIPS_MAX = 30
 WITH_ALL_ACTIONS_MAX = 8
 """The number of badges up to which all actions are shown. Beyond it, each badge offers only Move."""
-_APPEARANCE: dict[State, tuple[str, str]] = {
+APPEARANCE: dict[State, tuple[str, str]] = {
     "down": (WRONG, "down"),
     "waits": (WRONG, "waiting"),
     "changing": (BUSY, "changing"),
@@ -57,7 +57,7 @@ def chips(snapshot: Snapshot) -> Chips:
     every = shown = snapshot.brief_status.services
     if len(every) > CHIPS_MAX:
         notable = (each for each in every if each.state not in ("runs", "off"))
-        shown = sorted(notable, key=lambda each: list(_APPEARANCE).index(each.state))[:CHIPS_MAX]
+        shown = sorted(notable, key=lambda each: list(APPEARANCE).index(each.state))[:CHIPS_MAX]
     others = Counter(each.state for each in every) - Counter(each.state for each in shown)
     views = {view.id: view for view in snapshot.brief_status.resources}
 
@@ -67,9 +67,9 @@ def chips(snapshot: Snapshot) -> Chips:
         offered = row_buttons(snapshot, view) if view is not None and is_settled else []
         deeds = [each for each in offered if len(shown) <= WITH_ALL_ACTIONS_MAX or each.order.action == "resource.move"]
         return Chip(
-            service.name, *_APPEARANCE[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds
+            service.name, *APPEARANCE[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds
         )
 
     return Chips(
-        [chip(each) for each in shown], [(*_APPEARANCE[state], others[state]) for state in _APPEARANCE if others[state]]
+        [chip(each) for each in shown], [(*APPEARANCE[state], others[state]) for state in APPEARANCE if others[state]]
     )

@@ -22,6 +22,7 @@ from console.view_models.users_and_roles import AccessScreen, access_screen, acl
 from console.view_models.users_and_roles import Groups as GroupsOf
 from console.web.error_responses import API
 from console.web.page_layout_context import Head
+from console.web.page_snapshots import snapshot_for
 from console.web.request_bodies import body_of, form_of
 from console.web.request_context import context_of
 from console.web.session_revocation import END, AccountOperations, Revocation
@@ -89,7 +90,8 @@ class AccessRoutes:
         register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> str:
-            snapshot = context_of(request).watcher.snapshot()
+            # One user's page evaluates ACLs, which may refer to operation histories.
+            snapshot = snapshot_for(request, lambda _: "name" not in request.path_params)
             found = access_screen(snapshot, register, user, groups)
             given: dict[str, object] = {"ending": None, "ended": None, "place": PLACE}
             given["visitor"] = context_of(request)
@@ -102,7 +104,7 @@ class AccessRoutes:
         register, visitor = await _account(request).register(), context_of(request)
         names = {visitor.user, *(person.name for person in register.people)}
         if register.whole:
-            names |= {*await self._engine.run(lambda: acl_users(visitor.watcher.snapshot()))}
+            names |= {*await self._engine.run(lambda: acl_users(snapshot_for(request)))}
             names |= {*await asyncio.to_thread(members)}
         return register, await self._groups.lookup(names - {"root"})
 

@@ -22,13 +22,14 @@ from console.actions.definitions import Order
 from console.cluster_snapshot import Snapshot
 from console.page_render_thread import PageThread
 from console.view_models.action_buttons import for_resource
-from console.view_models.fencing import Lost, fencing
+from console.view_models.fencing import Lost, fencing, outline_shows_fencing
 from console.view_models.node_patching_progress import Patching as Progress
 from console.view_models.node_patching_progress import patching
 from console.view_models.resources import row_of
 from console.web.action_confirmation import PATIENCE_S, ConfirmationFlow, NotConfirmed, needs_login
 from console.web.error_responses import API, problem
 from console.web.page_layout_context import Head
+from console.web.page_snapshots import snapshot_for
 from console.web.request_bodies import body_of, form_of
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import preview_url, render
@@ -262,7 +263,7 @@ class FencingRoutes:
         visitor = context_of(request)
 
         def make() -> str:
-            snapshot = visitor.watcher.snapshot()
+            snapshot = snapshot_for(request, outline_shows_fencing)
             found = fencing(snapshot)
             shown = {lost.name: self._power_off_confirmation(lost, visitor) for lost in found.lost}
             login_is_old = any(one is not None and needs_login(visitor, one) for one in shown.values())

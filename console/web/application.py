@@ -23,9 +23,9 @@ from console.view_models.health_findings import health
 from console.view_models.incidents import last_incidents
 from console.view_models.last_operations import events
 from console.view_models.metrics import TYPE, metrics
-from console.view_models.nodes import node_details, nodes
+from console.view_models.nodes import node_details, nodes, outline_has_node_states
 from console.view_models.overview import overview
-from console.view_models.resource_details import resource_details
+from console.view_models.resource_details import is_configured, resource_details
 from console.view_models.resource_graph import resource_graph
 from console.view_models.resources import ResourceFilter, filter_resources, listed_rows
 from console.view_models.services import chips
@@ -51,6 +51,7 @@ from console.web.incidents import IncidentRoutes
 from console.web.multi_cluster_page import Clusters
 from console.web.openapi import describe
 from console.web.page_layout_context import Head
+from console.web.page_snapshots import FULL, snapshot_for
 from console.web.peer_status import PeerStatusRoutes
 from console.web.request_context import context_of, current_url
 from console.web.template_rendering import STATIC, render
@@ -72,7 +73,7 @@ class Help:
 
     async def _show(self, request: Request) -> Response:
         def make() -> str:
-            snapshot = context_of(request).watcher.snapshot()
+            snapshot = snapshot_for(request)
             return render("help.html", place="/help", **self._head(snapshot, request))
 
         return HTMLResponse(await self._engine.run(make))
@@ -89,8 +90,8 @@ Answer = Callable[[Snapshot, Request], object]
 _API = "/api/v1"
 _SCREENS = (IncidentRoutes, Clusters, SimulatorRoutes, DrillRoutes, AccessRoutes, PeerStatusRoutes, Help)
 """The route classes that need only the page thread and the shared template values."""
-_AT_A_GLANCE = ("/", "/cluster", "/services")
-"""The paths that can be served without loading a large cluster's full CIB."""
+_AT_A_GLANCE = ("/cluster", "/services")
+"""The API paths that can be served without loading a large cluster's full CIB."""
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 
 
@@ -168,8 +169,15 @@ def application(engine: PageThread, memory: int | None = None) -> Starlette:
 
 
 def _snapshot_for(address: str, request: Request) -> Snapshot:
-    watcher = context_of(request).watcher
-    return watcher.overview() if address in _AT_A_GLANCE else watcher.snapshot()
+    if address in _AT_A_GLANCE:
+        return context_of(request).watcher.overview()
+    if address.startswith("/nodes"):
+        return snapshot_for(request, outline_has_node_states)
+    if address.startswith("/resources/"):
+        return snapshot_for(request, lambda outline: is_configured(outline, _name(request)))
+    if address == "/resources":
+        return snapshot_for(request, lambda _: not _choice(request).tag and _choice(request).state != "failed")
+    return snapshot_for(request)
 
 
 def _head(snapshot: Snapshot, request: Request) -> dict[str, object]:
@@ -177,6 +185,7 @@ def _head(snapshot: Snapshot, request: Request) -> dict[str, object]:
     found, contact = overview(snapshot), snapshot.contact
     return {
         "overview": found,
+        "is_outline": snapshot.is_outline,
         "zone": snapshot.reading.zone,
         "now": int(time.time()),
         "contact": contact,
@@ -237,7 +246,7 @@ def _text(request: Request) -> str:
 
 def _choice(request: Request) -> ResourceFilter:
     """Parse the resource filter from the query string. Raise HTTPException for an unknown parameter."""
-    given = dict(request.query_params)
+    given = {name: value for name, value in request.query_params.items() if name != FULL}
     unknown = sorted(set(given) - set(ResourceFilter.__struct_fields__))
     if unknown:
         known = ", ".join(ResourceFilter.__struct_fields__)

@@ -23,6 +23,7 @@ from console.page_render_thread import PageThread
 from console.web.action_confirmation import ConfirmationFlow
 from console.web.error_responses import path_of, problem
 from console.web.page_layout_context import Head
+from console.web.page_snapshots import snapshot_for
 from console.web.request_context import context_of
 from console.web.template_rendering import render
 from ipc import exit_codes
@@ -66,8 +67,7 @@ class DraftContext:
 
     async def run(self, request: Request, work: Callable[[Snapshot], Result]) -> Result:
         """Call `work` in the page rendering thread, passing it the cluster state that the user may see."""
-        watcher = context_of(request).watcher
-        return await self.engine.run(lambda: work(watcher.snapshot()))
+        return await self.engine.run(lambda: work(snapshot_for(request)))
 
     async def preload_agents(self, request: Request, wanted: Callable[[Snapshot], Iterable[AgentSpec]]) -> None:
         """Preload the metadata of the agents that `wanted` returns."""

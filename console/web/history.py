@@ -34,6 +34,7 @@ from console.view_models.health_findings import health
 from console.view_models.resource_details import ResourceDetails, resource_details
 from console.web.cluster_history import HERE, ClusterHistory, HistoryScope, history_scope, path_here
 from console.web.history_query import forwarded_range, requested_filter, requested_range
+from console.web.page_snapshots import snapshot_for
 from console.web.request_context import context_of
 from manage.common.tool_error import Failure
 from manage.simulation.placement_explanation import text_lines
@@ -234,7 +235,7 @@ def _document(request: Request) -> bytes:
 
 def _configuration(request: Request) -> tuple[bytes, bool]:
     """Return the active configuration and whether the user can change it."""
-    snapshot = context_of(request).watcher.snapshot()
+    snapshot = snapshot_for(request)
     return snapshot.reading.document.to_bytes_without_status(), not snapshot.read_only
 
 

@@ -93,7 +93,7 @@ class HistoryRoutes:
 
     async def _show(self, request: Request, template: str, values: Values) -> Response:
         def make() -> Response:
-            snapshot = context_of(request).watcher.snapshot()
+            snapshot = context_of(request).watcher.overview()
             return HTMLResponse(render(template, place=HISTORY, **{**self._head(snapshot, request), **values}))
 
         return await self._engine.run(make)

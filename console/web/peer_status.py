@@ -62,7 +62,7 @@ class PeerStatusRoutes:
         seen = await self._ask(request)
 
         def make() -> str:
-            head = self._head(context_of(request).watcher.snapshot(), request)
+            head = self._head(context_of(request).watcher.overview(), request)
             return render("elsewhere.html", place="/elsewhere", seen=seen, **head)
 
         return HTMLResponse(await self._engine.run(make))
@@ -82,7 +82,7 @@ class PeerStatusRoutes:
 
     async def _query_peers(self, visitor: RequestContext) -> Seen:
         def others() -> list[str]:
-            snapshot = visitor.watcher.snapshot()
+            snapshot = visitor.watcher.overview()
             own = snapshot.contact.node if snapshot.contact is not None else ""
             return [each.name for each in snapshot.brief_status.nodes if each.kind == "cluster" and each.name != own]
 

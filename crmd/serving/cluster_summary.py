@@ -22,7 +22,8 @@ def outline(request: AskOutline, document: Document, seen: Seen | None) -> Outli
     stamp = f"{document.version} {seen.state}"
     if stamp == request.known:
         return Outline(request.id, stamp)
-    return Outline(request.id, stamp, document.to_outline_bytes(), msgspec.msgpack.encode(seen.services), seen.state)
+    xml = document.to_outline_bytes(with_resources=request.with_resources)
+    return Outline(request.id, stamp, xml, msgspec.msgpack.encode(seen.services), seen.state, request.with_resources)
 
 
 def _count(document: Document, section: str, tag: str) -> int:

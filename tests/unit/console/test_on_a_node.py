@@ -52,7 +52,10 @@ def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path
             assert "200 stopped" in told
             await asyncio.to_thread(shell, node, "-w", "resource", "stop", "web_site")
             assert "was not checked" in await says_soon(person, "<b>201</b>")
-            await says_soon(person, "idle199", "/resources?text=idle199")
+            told = await person.opens("/resources/idle199")
+            assert "Load the full status" in told
+            assert "primitive idle199" in told
+            await says_soon(person, "Stopped on request", "/resources?text=idle199&full=1")
 
     node.start()
     try:

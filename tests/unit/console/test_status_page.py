@@ -118,7 +118,7 @@ def test_incidents_have_a_headline_and_a_timeline(tmp_path: Path, monkeypatch) -
     at_night(tmp_path, HEALTHY, play)
 
 
-def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path, monkeypatch) -> None:
+def test_a_large_cluster_is_read_only_on_request(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("crmd.serving.cluster_summary.HISTORIES_MIN", 6)
     monkeypatch.setattr("console.cluster_subscription.OUTLINE_S", 0.01)
 
@@ -139,8 +139,8 @@ def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path
             assert told.startswith("web is considered down and is waiting for the fencing of n2")
             assert here.controller.subscribed == 0
 
-            assert "oading the CIB of this large cluster" in (await browser.get("/resources")).text
-            await says_soon(person, "Constraints", "/resources")
+            assert "oading the CIB of this large cluster" in (await browser.get("/resources?full=1")).text
+            await says_soon(person, "Constraints", "/resources?full=1")
             assert here.controller.subscribed == 1
             assert "was not checked" not in await person.opens("/")
 
