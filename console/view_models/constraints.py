@@ -9,7 +9,7 @@ from console.cluster_snapshot import Snapshot
 from manage.actions.move_constraints import leftovers
 from manage.configuration.resource_references import constraints_of
 from manage.configuration.sections import kind_of
-from manage.configuration.show import text_of
+from manage.configuration.show import formatter_for
 
 ROWS_MAX = 500
 _NAMING = ("first", "then", "rsc", "with-rsc")
@@ -45,8 +45,9 @@ def constraints(snapshot: Snapshot, text: str = "") -> Constraints:
         if text.lower() in " ".join((each.get("id", ""), kind_of(each), each.get("node", ""), *_named(each))).lower()
     ]
     left = {each.constraint for each in leftovers(copy)}
+    formatted = formatter_for(copy)
     rows = [
-        Constraint(each.get("id", ""), kind_of(each), _named(each), text_of(copy, [each]), each.get("id") in left)
+        Constraint(each.get("id", ""), kind_of(each), _named(each), formatted([each]), each.get("id") in left)
         for each in fitting[:ROWS_MAX]
     ]
     return Constraints(rows, len(fitting))

@@ -19,7 +19,7 @@ from console.cluster_snapshot import Snapshot
 from console.view_models.resources import Row, rows, unloaded_row
 from manage.configuration.resource_references import constraints_of, references_of
 from manage.configuration.sections import kind_of
-from manage.configuration.show import text_of
+from manage.configuration.show import Formatter, formatter_for
 
 BOXES_MAX = 200
 COMPONENT_BOXES_MAX = 40
@@ -80,6 +80,7 @@ def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
     If a connected part is too large, the resources nearest to the match are kept.
     """
     boxes, edges = _read_graph(snapshot)
+    formatted = formatter_for(snapshot.copy)
     neighbours: dict[str, list[str]] = defaultdict(list)
     for one, other in (*((box.name, box.top) for box in boxes.values()), *((e.source, e.target) for e in edges)):
         neighbours[one].append(other)
@@ -97,7 +98,7 @@ def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
             continue
         members = [box for name, box in boxes.items() if name in included]
         links = [edge for edge in edges if edge.source in included and edge.target in included]
-        components.append(_component(snapshot, members, links, is_truncated=len(names) > len(included)))
+        components.append(_component(formatted, members, links, is_truncated=len(names) > len(included)))
     return ResourceGraph(components, omitted)
 
 
@@ -112,13 +113,13 @@ def _breadth_first(start: str, neighbours: Mapping[str, list[str]], visited: set
 
 
 def _component(
-    snapshot: Snapshot, boxes: list[GraphBox], edges: list[GraphEdge], *, is_truncated: bool
+    formatted: Formatter, boxes: list[GraphBox], edges: list[GraphEdge], *, is_truncated: bool
 ) -> GraphComponent:
     constraints = list(dict.fromkeys(each for box in boxes for each in box.constraints))
     return GraphComponent(
         _in_start_order(boxes, edges),
         edges[:COMPONENT_EDGES_MAX],
-        text_of(snapshot.copy, constraints[:COMPONENT_CONSTRAINTS_MAX]) if constraints else "",
+        formatted(constraints[:COMPONENT_CONSTRAINTS_MAX]),
         is_truncated or len(edges) > COMPONENT_EDGES_MAX or len(constraints) > COMPONENT_CONSTRAINTS_MAX,
     )
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
+
 from cib.tree.elements import Tree
 from cib.tree.xml import (
     Element,
@@ -33,6 +36,8 @@ from manage.language.quoting_and_highlighting import PLAIN, Style, Writer
 from manage.language.secret_values import PATTERNS, without_secrets
 from manage.language.xml_conversion import read, write
 from manage.language.xml_reading import NotExpressible
+
+Formatter = Callable[[list[Element]], str]
 
 
 def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
@@ -97,7 +102,15 @@ def text_of(
     copy: WorkingCopy, elements: list[Element], style: Style = PLAIN, obscure: tuple[str, ...] = PATTERNS
 ) -> str:
     """Return the objects in crm syntax, each followed by a newline."""
-    writer = Writer(style, referenced_ids(copy.root), obscure, tuple(copy.node_names()))
+    return formatter_for(copy, style, obscure)(elements)
+
+
+def formatter_for(copy: WorkingCopy, style: Style = PLAIN, obscure: tuple[str, ...] = PATTERNS) -> Formatter:
+    """Return a function like `text_of` that reads the whole configuration once, instead of at each call."""
+    return partial(_format, Writer(style, referenced_ids(copy.root), obscure, tuple(copy.node_names())), obscure)
+
+
+def _format(writer: Writer, obscure: tuple[str, ...], elements: list[Element]) -> str:
     out: list[str] = []
     for element in elements:
         try:

@@ -7,12 +7,18 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from bench.generated import mixed
+from console.cib_source import FileOrigin
+from console.cluster_snapshot import SnapshotCache
+from console.view_models.constraints import constraints
+from console.view_models.resource_graph import resource_graph
 from crmd.serving.cluster_summary import outline
 from manage.status.service_status import read_status_with_services
 from pengine.wire import Seen
 from tests.unit.console.clusters import LOST, WELL
 from tests.unit.console.living import house
 from tests.unit.console.test_pages import words
+from tests.work import calls_of
 
 pytestmark = pytest.mark.slow
 
@@ -107,3 +113,14 @@ def test_an_older_controllers_outline_is_not_shown_as_an_empty_configuration(tmp
         "tests.unit.console.living.outline", lambda asked, *rest: outline(replace(asked, with_resources=False), *rest)
     )
     assert "web-first" in visit(tmp_path, ORDERED, "/constraints")[0][0]
+
+
+@pytest.mark.parametrize("view", [constraints, resource_graph])
+def test_twice_the_constraints_take_twice_the_work(tmp_path: Path, view) -> None:
+    def calls(primitives: int) -> int:
+        (tmp_path / "cib.xml").write_text(mixed(2, primitives))
+        snapshot = SnapshotCache(FileOrigin(tmp_path / "cib.xml", "a file")).snapshot()
+        view(snapshot)
+        return calls_of(lambda: view(snapshot))
+
+    assert calls(120) < 2.3 * calls(60)
