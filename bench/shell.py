@@ -1,6 +1,6 @@
 """Compares the latency of common `crm` commands with crmsh on the same CIB files.
 
-usage: python -m bench.shell [--batches N]
+usage: python -m bench.shell [--batches N] [--prompt-only]
 
 Commands are measured as in bench.commands. The benchmark also measures the time until the interactive prompt accepts
 input, and tab completion with 1,000 resources.
@@ -37,6 +37,7 @@ def main() -> int:
     """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.shell", description=__doc__)
     parser.add_argument("--batches", type=int, default=5)
+    parser.add_argument("--prompt-only", action="store_true")
     options = parser.parse_args()
     shells = [str(COMMANDS / "crm")]
     if shutil.which("crm", path=TOOLS):
@@ -64,7 +65,7 @@ def main() -> int:
             (f"load of {LOADED} primitives and commit", "new.xml", load),
             ("resource stop, 16 nodes and 1000 running resources", "new.xml", stop),
         )
-        for label, file, words in cases:
+        for label, file, words in () if options.prompt_only else cases:
             environment = {**os.environ, "CIB_file": f"{directory}/{file}", "HOME": name}
             found: list[list[Call]] = []
             for shell in shells:
@@ -72,9 +73,19 @@ def main() -> int:
                 found.append(calls(command, options.batches, environment, list))
             rows.append(row(label, found[0], found[1] if found[1:] else []))
         environment = {**os.environ, "CIB_file": f"{directory}/10.xml", "HOME": name, "TERM": "xterm"}
-        prompts = [[_prompt(shell, environment) for _ in range(options.batches)] for shell in shells]
+        prompts = [[_prompt([shell], environment) for _ in range(options.batches)] for shell in shells]
         rows.append(row("time to interactive prompt", prompts[0], prompts[1] if prompts[1:] else []))
+        editor = [
+            sys.executable,
+            "-I",
+            "-c",
+            "import gc; gc.disable(); from prompt_toolkit import prompt; prompt('# ')",
+        ]
+        alone = [_prompt(editor, environment) for _ in range(options.batches)]
+        rows.append(row("the same for prompt_toolkit alone", alone, prompts[1] if prompts[1:] else []))
         print_line("\n" + table(rows))
+        if options.prompt_only:
+            return 0
         print_line(
             _typed_and_loaded(
                 directory, shells[0], options.batches, {**environment, "CIB_file": f"{directory}/new.xml"}
@@ -99,11 +110,14 @@ def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: di
     return f"{TYPED} lines, CPU: {typed} ms on standard input, {loaded} ms with load update"
 
 
-def _prompt(shell: str, environment: dict[str, str]) -> Call:
-    """Measure the time from starting a shell until its prompt appears."""
+def _prompt(command: list[str], environment: dict[str, str]) -> Call:
+    """Measure the time from starting a shell until its prompt echoes a key."""
     began = time.monotonic()
-    child = pexpect.spawn(shell, env=environment, timeout=PROMPT_S, dimensions=(24, 80))
-    child.expect("# ")
+    child = pexpect.spawn(command[0], command[1:], env=environment, timeout=PROMPT_S, dimensions=(24, 80))
+    child.delaybeforesend = None
+    child.expect("#")
+    child.send("Z")
+    child.expect("Z")
     elapsed_ms = (time.monotonic() - began) * 1000
     fields = Path(f"/proc/{child.pid}/stat").read_text().rpartition(")")[2].split()
     ticks = sum(int(field) for field in fields[11:15])

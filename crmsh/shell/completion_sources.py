@@ -4,18 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from cib.tree.schema_versions import schema_names
 from crmsh.invocation.shadow_copies import shadow_names
 from crmsh.levels.command_framework import Completion, ShellSession
 from crmsh.levels.console import SUBCOMMANDS
-from crmsh.shell.history_sessions import history_of, saved_names
+from ipc.lazy_import import on_demand
 from manage.agents.metadata import agent_types, providers_of, standards
 from manage.configuration.properties import PROPERTY_DEFAULTS
 from manage.configuration.sections import KIND_OF, RESOURCES, kind_of, object_id
 from manage.history.time_formats import show_time
 from manage.wizards.definition import load, names
 from pengine.local_timezone import process_zone
+
+if TYPE_CHECKING:
+    from crmsh.shell import history_sessions
+else:
+    history_sessions = on_demand("crmsh.shell.history_sessions")
 
 REQUIRED = "required: "
 """The prefix of a required parameter's description."""
@@ -94,12 +100,14 @@ def _agents(session: ShellSession) -> list[Completion]:
 
 def _past_nodes(session: ShellSession) -> list[Completion]:
     """Return the names of the nodes in the logs or report that `crm history` is reading."""
-    return [Completion(node.name) for node in history_of(session).source.nodes]
+    return [Completion(node.name) for node in history_sessions.history_of(session).source.nodes]
 
 
 def _transitions(session: ShellSession) -> list[Completion]:
     zone = process_zone()
-    return [Completion(str(kept.number), show_time(kept.at, zone)) for kept in history_of(session).inputs()]
+    return [
+        Completion(str(kept.number), show_time(kept.at, zone)) for kept in history_sessions.history_of(session).inputs()
+    ]
 
 
 def _transition_parts(session: ShellSession) -> list[Completion]:
@@ -107,7 +115,7 @@ def _transition_parts(session: ShellSession) -> list[Completion]:
 
 
 def _saved_sessions(session: ShellSession) -> list[Completion]:
-    return [Completion(name) for name in saved_names()]
+    return [Completion(name) for name in history_sessions.saved_names()]
 
 
 SOURCES: dict[str, Callable[[ShellSession], list[Completion]]] = {

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from textwrap import wrap
 from threading import Thread
+from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.completion import CompleteEvent, Completer, Completion, get_common_complete_suffix
@@ -20,14 +21,22 @@ from prompt_toolkit.styles import Style
 
 from crmsh.levels.command_framework import Quit, ShellSession
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.shell.completion import complete_line
 from crmsh.shell.syntax_hints import LINES_MAX, Span, hint_for, spans, typed_lines
 from ipc.files.permissions import make_directory
-from manage.agents.metadata import AgentMetadata, read_metadata
+from ipc.lazy_import import on_demand
 from manage.language.line_continuation import logical_lines
 from manage.language.secret_values import is_secret
 from manage.language.word_splitting import split_words
-from manage.report.secret_masking import Masking
+
+if TYPE_CHECKING:
+    from crmsh.shell import completion
+    from manage.agents import metadata
+    from manage.agents.metadata import AgentMetadata
+    from manage.report import secret_masking
+else:
+    completion = on_demand("crmsh.shell.completion")
+    metadata = on_demand("manage.agents.metadata")
+    secret_masking = on_demand("manage.report.secret_masking")
 
 STYLE = Style.from_dict(
     {
@@ -60,7 +69,7 @@ class ShellCompleter(Completer):
         start = 0 if not words or text[-1:].isspace() else words[-1].start - len(text)
         self._session.expire_copy(OLD_S)
         try:
-            found = complete_line(self._session, text)
+            found = completion.complete_line(self._session, text)
         except Exception:  # a completion error must not disturb the typed line
             return
         # Append a space to a unique completion, unless it is only a prefix.
@@ -120,7 +129,7 @@ class BackgroundMetadataCache:
         return self._known[agent]
 
     def _ask(self, agent: tuple[str, str, str]) -> None:
-        self._known[agent] = read_metadata(*agent)
+        self._known[agent] = metadata.read_metadata(*agent)
         self._ready()
 
 
@@ -139,7 +148,7 @@ class SecretFilteringHistory(FileHistory):
 def has_secret(line: str) -> bool:
     """Return whether a line sets a password or another secret."""
     words = line.split()
-    return Masking().text(line) != line or ("set" in words and any(is_secret(word) for word in words))
+    return secret_masking.Masking().text(line) != line or ("set" in words and any(is_secret(word) for word in words))
 
 
 def _history() -> History:

@@ -4,19 +4,27 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from crmsh.levels.command_framework import Level, ShellSession
 from crmsh.levels.command_lookup import FoundCommand, find
-from crmsh.shell.object_completion import AskAgent, known_options
+from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.common.tool_error import Failure
 from manage.configuration.sections import RESOURCES
 from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES
-from manage.language.parse import parse_words
-from manage.language.typo_warnings import warnings_for_object
 from manage.language.word_splitting import UnbalancedQuote, Word, split_words
+
+if TYPE_CHECKING:
+    from crmsh.shell import object_completion
+    from crmsh.shell.object_completion import AskAgent
+    from manage.language import parse, typo_warnings
+else:
+    object_completion = on_demand("crmsh.shell.object_completion")
+    parse = on_demand("manage.language.parse")
+    typo_warnings = on_demand("manage.language.typo_warnings")
 
 LINES_MAX = 30
 """Longer pasted input is highlighted but not validated, which would be too slow on every keystroke."""
@@ -143,7 +151,7 @@ def _object_hint(
     end = words[-1].end
     doubtful: list[str] = []
     try:
-        doubtful = warnings_for_object(parse_words(words, line[:end]), is_typed=True)
+        doubtful = typo_warnings.warnings_for_object(parse.parse_words(words, line[:end]), is_typed=True)
     except LanguageError as error:
         # An error about the whole line or its end may disappear as the user types on.
         if error.start in [word.start for word in words[1:]]:
@@ -159,7 +167,7 @@ def _about_option(session: ShellSession, words: list[Word], current: Word | None
     if not equals:
         return ""
     head = texts[0].lower() if texts else ""
-    options = known_options(session, KEYWORD_ALIASES.get(head, head), texts, ask)
+    options = object_completion.known_options(session, KEYWORD_ALIASES.get(head, head), texts, ask)
     return next((option.sentence for option in options if option.name == name), "")
 
 

@@ -98,7 +98,7 @@ def test_slow_agent_does_not_block_typing(monkeypatch: pytest.MonkeyPatch) -> No
         assert may_answer.wait(60)
         return known
 
-    monkeypatch.setattr("crmsh.shell.interactive.read_metadata", slow)
+    monkeypatch.setattr("manage.agents.metadata.read_metadata", slow)
     ready: list[bool] = []
     ask = BackgroundMetadataCache(lambda: ready.append(True))
     assert ask("ocf", "test", "Slow") is None
