@@ -1,6 +1,6 @@
 """Measures the latency of the command-line tools that agents and administrators call most often.
 
-usage: python -m bench.commands [--batches N]
+usage: python -m bench.commands [--batches N] [--files-only]
 
 Each tool runs on a file (CIB_file) and on a live node. On a node, Pacekeeper's figures include the CPU time of the
 server that keeps the tools preloaded. Figures are per call, from batches of sequential calls. CPU time is the figure
@@ -54,6 +54,7 @@ def main() -> int:
     """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.commands", description=__doc__)
     parser.add_argument("--batches", type=int, default=10)
+    parser.add_argument("--files-only", action="store_true")
     options = parser.parse_args()
     clean_up_on_sigterm()
     print_line(machine())
@@ -65,7 +66,7 @@ def main() -> int:
     ]
     try:
         _on_a_file(options.batches, not absent, rows)
-        reason = available()
+        reason = "--files-only" if options.files_only else available()
         if reason:
             print_line(f"skipped: tools on a running node: {reason}")
         else:
@@ -88,6 +89,8 @@ def _on_a_file(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
         rows.append(row("true", calls(["true"], batches, environment, list), []))
         python = [str(COMMANDS / "python"), "-I", "-c", "pass"]
         rows.append(row("python", calls(python, batches, environment, list), []))
+        libraries = [*python[:-1], "import os, lxml.etree, msgspec; os._exit(0)"]
+        rows.append(row("python with lxml and msgspec", calls(libraries, batches, environment, list), []))
         for name, *arguments in ON_A_FILE:
             ours = calls([str(COMMANDS / name), *arguments], batches, environment, list)
             theirs = calls([f"{TOOLS}/{name}", *arguments], batches, environment, list) if with_peer else []

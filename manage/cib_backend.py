@@ -11,8 +11,7 @@ from cib.document import Document
 from cib.errors import CibError, ParseError
 from cib.requests import Request, Write
 from cib.tree.xml import Element, children, parse_xml
-from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
-from crmd.messages import CibContent, WritesTried
+from crmd.client_errors import ClientError
 from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.files.atomic_write import read_whole
@@ -26,7 +25,13 @@ if TYPE_CHECKING:
     from cib import operations, schema
     from cib.access import acls
     from cib.editing import query as queries
+    from crmd import messages
+    from crmd.client import Client
+    from crmd.messages import WritesTried
+    from manage import controller_connection
 else:
+    controller_connection = on_demand("manage.controller_connection")
+    messages = on_demand("crmd.messages")
     acls = on_demand("cib.access.acls")
     queries = on_demand("cib.editing.query")
     operations = on_demand("cib.operations")
@@ -192,7 +197,7 @@ class LiveBackend(Backend):
         """Return the connection to the controller, opening it on first use. Raises BackendError."""
         if self._client is None:
             try:
-                self._client = Client.connect(None, self._timeout_s or DEFAULT_TIMEOUT_S, self._user)
+                self._client = controller_connection.connect(self._timeout_s, self._user)
             except ClientError as error:
                 raise BackendError(error.rc, error.text, error.details) from error
         return self._client
@@ -236,14 +241,11 @@ class LiveBackend(Backend):
         return tried
 
     def is_filtered(self) -> bool:
-        """Ask the controller whether ACLs may hide part of the CIB from the user.
-
-        The controller reports the user's restrictions at the start of a CIB subscription.
-        """
-        if not (self._user or os.geteuid() or names_server()):
+        """Ask the controller whether ACLs may hide part of the CIB from the user."""
+        if not (self._user or os.geteuid() or controller_connection.is_remote()):
             return False  # ACLs never apply to root.
         try:
-            return next(each for each in self.client().watch() if isinstance(each, CibContent)).part is not None
+            return controller_connection.is_filtered(self.client())
         except ClientError as error:
             raise BackendError(error.rc, error.text, error.details) from error
 
@@ -295,7 +297,7 @@ def own_name(backend: Backend) -> str:
     """Return the local node's name, the default target of commands. Raises BackendError on a remote client."""
     if not backend.live:
         return os.uname().nodename
-    if names_server():
+    if controller_connection.is_remote():
         raise BackendError(exit_codes.USAGE, "this machine is not a cluster node: specify a node name")
     return backend.client().state().node
 
@@ -306,7 +308,7 @@ def _try_locally(document: Document, writes: Sequence[Write], subject: acls.Subj
         for write in writes:
             results = operations.perform(document, write.requests, validator=schema.validate, subject=subject)
         access = None if subject is None else acls.access_for(document, subject)
-        return WritesTried(0, (document if access is None else access.readable(document)).to_bytes(), results)
+        return messages.WritesTried(0, (document if access is None else access.readable(document)).to_bytes(), results)
     except CibError as error:
         raise BackendError(error.rc, error.text, error.details) from error
 

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import os
 import sys
+from typing import TYPE_CHECKING
 
-from crmsh.invocation.shadow_copies import shadow_path
 from ipc import exit_codes
-from ipc.files.node_directories import NodeDirectories
-from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend, FileBackend, LiveBackend
 from manage.common.text_files import piped
 from manage.common.tool_error import Failure
+
+if TYPE_CHECKING:
+    from crmsh.invocation import local_node, shadow_copies
+else:
+    local_node = on_demand("crmsh.invocation.local_node")
+    shadow_copies = on_demand("crmsh.invocation.shadow_copies")
 
 
 def acting_user() -> str:
@@ -35,11 +40,11 @@ def open_backend(
     """
     env = dict(os.environ) if environ is None else environ
     if shadow and shadow != "live":
-        return file_backend(str(shadow_path(shadow)), shadow, user)
+        return file_backend(str(shadow_copies.shadow_path(shadow)), shadow, user)
     if path := env.get("CIB_file"):
         return file_backend(path, user=user)
     if not shadow and (name := env.get("CIB_shadow")):
-        return file_backend(str(shadow_path(name)), name, user)
+        return file_backend(str(shadow_copies.shadow_path(name)), name, user)
     return live_backend(timeout_s, user)
 
 
@@ -51,23 +56,11 @@ def reject_on_trial_copy(backend: Backend, what: str) -> None:
     """
     if backend.live:
         return
-    is_shadow = os.path.exists(shadow_path(backend.name))
-    if is_shadow or _node_runs():
+    is_shadow = os.path.exists(shadow_copies.shadow_path(backend.name))
+    if is_shadow or local_node.is_running():
         where = f"the {'shadow CIB' if is_shadow else 'file'} {backend.name}"
         text = f"{what} affects the real cluster nodes, so it cannot be used with {where}: nothing was done"
         raise Failure(exit_codes.UNSAFE, text)
-
-
-def _node_runs() -> bool:
-    """Return whether the cluster is running on this machine.
-
-    The socket may be stale, so try to connect. If access is denied, assume that the cluster is running.
-    """
-    try:
-        BlockingConnection(NodeDirectories.from_environment().heartbeat_socket).close()
-    except DaemonUnreachable as error:
-        return isinstance(error.__cause__, (PermissionError, BlockingIOError, TimeoutError))
-    return True
 
 
 def live_backend(timeout_s: float = 0, user: str | None = None) -> LiveBackend:

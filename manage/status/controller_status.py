@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 from crmd.client_errors import ClientError
-from crmd.messages import FenceRecord
 from ipc.status_notices import Topic
 from ipc.version import NAME, VERSION
 from manage.cib_backend import Backend, BackendError
 from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 from manage.status.pending_actions import describe_pending
+
+if TYPE_CHECKING:
+    from crmd.messages import FenceRecord
 
 
 class ControllerStatus:

@@ -1,0 +1,33 @@
+"""Imports dominate the start-up time of commands, so commands do not import large parts that they do not use."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.unit.crmsh.samples import TWO_NODES
+
+pytestmark = pytest.mark.slow
+
+
+def imported_by(program: str) -> set[str]:
+    command = [sys.executable, "-c", f"import sys; {program}; print(*sys.modules, file=sys.stderr)"]
+    return set(subprocess.run(command, capture_output=True, text=True, check=True).stderr.split())
+
+
+def test_the_prompt_starts_without_the_parser_the_agents_or_the_cluster_protocol() -> None:
+    modules = imported_by("import crmsh.shell.crm, crmsh.shell.interactive")
+    assert "prompt_toolkit" in modules
+    assert not modules & {"crmsh.shell.completion", "manage.language.parse", "crmd.messages", "lrmd", "pengine"}
+
+
+def test_completion_starts_without_the_report_collector() -> None:
+    assert not imported_by("import crmsh.shell.completion") & {"crmsh.tools.report_collector", "crmd.events"}
+
+
+def test_crm_mon_reads_a_file_without_the_cluster_protocol_or_the_scheduler(tmp_path: Path) -> None:
+    file = tmp_path / "cib.xml"
+    file.write_text(TWO_NODES)
+    modules = imported_by(f"from crmsh.tools.crm_mon import main; assert main(['-1', '-x', {str(file)!r}]) == 0")
+    assert not modules & {"crmd.messages", "heartbeat", "pengine.scheduler", "asyncio", "socket", "dataclasses"}
