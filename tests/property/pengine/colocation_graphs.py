@@ -8,7 +8,12 @@ from bench.generated import SITUATIONS, mixed
 
 _SCORES = ("INFINITY", "-INFINITY", "1", "-1", "100", "-1500", "400000", "-400000", "999999", "-999999")
 _META = (("target-role", "Stopped"), ("critical", "false"), ("is-managed", "false"), ("priority", "5"))
-_WITH_MEMBERS = "primitive/@id | group/@id | group/primitive/@id"
+_CHAINED = (
+    *["primitive/@id | group/@id"] * 5,
+    "primitive/@id | group/primitive[2]/@id",
+    "primitive/@id | group/@id | group/primitive/@id",
+    "*/@id",
+)
 
 
 def colocated_cluster(seed: int) -> bytes:
@@ -25,7 +30,9 @@ def colocated_cluster(seed: int) -> bytes:
             _set(each, "meta_attributes", *chance.choice(_META))
     if chance.random() < 0.3:
         places += _add_remote_nodes(resources)
-    names = resources.xpath(chance.choice(("primitive/@id | group/@id", "*/@id", _WITH_MEMBERS)))
+    if chance.random() < 0.1:
+        _set(resources[1], "meta_attributes", "container-attribute-target", "host")
+    names = resources.xpath(chance.choice(_CHAINED))
     chance.shuffle(names)
 
     def add(tag: str, **attributes: str) -> None:
@@ -34,7 +41,7 @@ def colocated_cluster(seed: int) -> bytes:
 
     usual, variety = chance.choice(("INFINITY", chance.choice(_SCORES))), chance.choice((0, 0.1, 0.5))
     pairs = [(name, names[max(0, at - chance.choice((0, 0, 0, 2)))]) for at, name in enumerate(names[1:])]
-    for dependent, primary in pairs + [chance.sample(names, 2) for _ in range(chance.choice((0, 0, 1, 3)))]:
+    for dependent, primary in pairs + [chance.sample(names, 2) for _ in range(chance.choice((0, 0, 0, 0, 1, 3)))]:
         score = chance.choice(_SCORES) if chance.random() < variety else usual
         attribute = "rack" if chance.random() < variety else "#uname"
         add("rsc_colocation", rsc=dependent, with_rsc=primary, score=score, node_attribute=attribute)
@@ -45,7 +52,6 @@ def colocated_cluster(seed: int) -> bytes:
 
 def _add_remote_nodes(resources: etree._Element) -> list[str]:
     _set(resources[0], "meta_attributes", "remote-node", "guest")
-    _set(resources[1], "meta_attributes", "container-attribute-target", "host")
     for xml in (
         '<primitive id="far1" class="ocf" provider="pacemaker" type="remote"/>',
         '<primitive id="far2" class="ocf" provider="pacemaker" type="remote"/>',
