@@ -8,7 +8,7 @@ import sys
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import node_attributes
-from ocf.lib.cluster_tools import tool_output
+from ocf.lib.cluster_tools import cluster_answer
 from ocf.state_file import Marker
 
 
@@ -20,9 +20,10 @@ def _marker(call: Call) -> Marker:
     return Marker(call, "attribute", "state")
 
 
-def _value(call: Call) -> str:
-    answer = tool_output("attrd_updater", "--name", _name(call), "--query")
-    return answer.partition(' value="')[2].removesuffix('"')
+def _value(call: Call) -> str | None:
+    """Return the attribute's value, "" if it is not set, or None if the controller is unavailable."""
+    answer = cluster_answer("attrd_updater", "--name", _name(call), "--query")
+    return answer and answer.partition(' value="')[2].removesuffix('"')
 
 
 def _validate(call: Call) -> None:
@@ -37,7 +38,7 @@ def _validate(call: Call) -> None:
 def _is_stopped(call: Call) -> bool:
     if not node_attributes.is_name(_name(call)):
         return True
-    return _marker(call).read() is None and _value(call) in ("", call.text("inactive_value"))
+    return _marker(call).read() is None and _value(call) in (None, "", call.text("inactive_value"))
 
 
 def _start(call: Call) -> Exit:
@@ -63,7 +64,8 @@ def _monitor(call: Call) -> Exit:
     value = _value(call)
     if _marker(call).read() is None:
         fail(Exit.GENERIC, f"node attribute {_name(call)} is {value!r}, although the resource was not started")
-    if value != call.text("active_value"):
+    # A restart of the controller keeps the attribute, and must not restart the resources that depend on this one.
+    if value not in (None, call.text("active_value")):
         fail(Exit.GENERIC, f"node attribute {_name(call)} is {value!r} instead of {call.text('active_value')!r}")
     return Exit.OK
 

@@ -4,6 +4,8 @@ import os
 import subprocess
 from pathlib import Path
 
+from ipc import exit_codes
+
 LIMIT_S = 10.0
 """The timeout for one tool invocation, so that a hung tool cannot block the agent's action."""
 
@@ -18,6 +20,11 @@ def call_tool(name: str, *arguments: str) -> str:
 
 def tool_output(name: str, *arguments: str) -> str:
     """Run a tool and return its output, or "" on failure."""
+    return cluster_answer(name, *arguments) or ""
+
+
+def cluster_answer(name: str, *arguments: str) -> str | None:
+    """Like `tool_output`, but return None if the controller is not running or does not answer."""
     return _run(name, arguments)[0]
 
 
@@ -27,7 +34,7 @@ def tool_path(name: str) -> str:
     return str(Path(directory) / name) if directory else name
 
 
-def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
+def _run(name: str, arguments: tuple[str, ...]) -> tuple[str | None, str]:
     tool = tool_path(name)
     try:
         done = subprocess.run(
@@ -36,7 +43,8 @@ def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
     except OSError as error:
         return "", f"{tool}: {error.strerror}"
     except subprocess.TimeoutExpired:
-        return "", f"{tool} timed out after {LIMIT_S:g} s"
+        return None, f"{tool} timed out after {LIMIT_S:g} s"
     if done.returncode:
-        return "", f"{tool} failed ({done.returncode}): {done.stderr.strip()}"
+        output = None if done.returncode in (exit_codes.DISCONNECT, exit_codes.TIMEOUT) else ""
+        return output, f"{tool} failed ({done.returncode}): {done.stderr.strip()}"
     return done.stdout.strip(), ""
