@@ -46,6 +46,7 @@ _PAIRS = {
     "forever": ("nodes", finder("instance_attributes/nvpair")),
     "reboot": ("status", finder("transient_attributes/*/nvpair")),
 }
+_CAPACITIES = finder("transient_attributes/utilization/nvpair")
 _REPLICA = re.compile(r"-\d+$")
 _REPLICATION_SET = re.compile(r"\w{1,64}_replication|cib-bootstrap-options", re.ASCII)
 _PROPERTIES = finder("cluster_property_set/nvpair")
@@ -162,11 +163,18 @@ def _check_attribute(request: UpdateAttribute, asker: _Caller) -> None:
                 "change a node's certificate attribute, or choose the attribute set in which a permanent "
                 "node attribute is stored"
             )
-    if (_STEERING.fullmatch(name) or request.node == asker.bundle) and request.node != asker.node():
+    is_steering = _STEERING.fullmatch(name) or _is_capacity(asker.document, request)
+    if (is_steering or request.node == asker.bundle) and request.node != asker.node():
         raise _Forbidden(f"change the attribute {name} of other nodes")
     names = _names(asker.document, request) if request.value is not None else []
     if len(names) >= ATTRIBUTES_MAX and name not in names:
         raise _Forbidden(f"give a node more than {ATTRIBUTES_MAX} attributes")
+
+
+def _is_capacity(document: Document, request: UpdateAttribute) -> bool:
+    """Return whether a request names a transient utilization attribute, which can be updated without its prefix."""
+    states = _nodes(document, "status", request.node) if request.lifetime == "reboot" else []
+    return any(pair.get("name") == request.name for state in states for pair in _CAPACITIES(state))
 
 
 def _replication(change: Request, asker: _Caller) -> Request:

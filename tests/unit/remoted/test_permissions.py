@@ -89,6 +89,16 @@ def test_all_other_requests_are_rejected(asked):
     assert isinstance(authorise_remote_request(asked, "db7", CIB), asks.Failed)
 
 
+@pytest.mark.parametrize("name", ["cpu", "#utilization:cpu"])
+def test_only_its_own_capacity_can_be_changed(name):
+    capacity = '<transient_attributes><utilization><nvpair name="cpu" value="4"/></utilization></transient_attributes>'
+    states = "".join(f'<node_state id="{node}" uname="{node}">{capacity}</node_state>' for node in ("b-1", "c-0"))
+    document = Document.from_bytes(CIB.to_compact_bytes().replace(b"<status>", f"<status>{states}".encode()))
+    asked = attribute("b-1", name, value="0")
+    assert authorise_remote_request(asked, "b-1", document) == asked
+    assert "of other nodes" in authorise_remote_request(asked, "c-0", document).text
+
+
 def option(name, set_id="redis_replication", more=""):
     xml = f'<cluster_property_set id="{set_id}"{more}><nvpair id="any" name="{name}" value="v"/></cluster_property_set>'
     return asks.ApplyCib(1, (Request("modify", "crm_config", xml=xml.encode(), allow_create=True),))
