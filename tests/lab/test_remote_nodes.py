@@ -145,7 +145,7 @@ def test_remote_node_leaves_cleanly_and_rejoins(make_site):
     assert site.fenced() == []
     # The value went with the machine. A node that saw it go still knows the name.
     forgotten = site.there("attrd_updater -Q -n lsn", check=False)
-    assert (forgotten.returncode, forgotten.stdout) in ((0, 'name="lsn" host="db7" value=""\n'), (105, ""))
+    assert (forgotten.returncode, forgotten.stdout) in ((0, 'name="lsn" host="db7" value=""\n'), (78, ""))
     assert "Failed" not in site.here("crm_mon -1")
 
 
