@@ -13,6 +13,7 @@ from pathlib import Path
 
 from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
+from heartbeat.messages import Engine
 from host.install import sbd_unit
 from host.install.system_setup import claim_unit
 from host.joining import node_service_control
@@ -105,9 +106,8 @@ def set_up(welcome: Welcome) -> None:
         return
     (daemon,) = sbd.query_sbd_daemons([_HERE])
     if any(findings(welcome)):
-        if offered.has_slot and set(daemon.disks) != set(offered.uuids):
-            text = "SBD would report this machine as fenced while it keeps running, so the join cannot be forced"
-            raise Failure(exit_codes.UNSAFE, f"{text}: fix the SBD problem above")
+        if offered.has_slot:
+            _require_slot_reader(daemon, offered, welcome.engine)
         return
     if not node_service_control.has_unit():
         return  # `_check` has found sbd running.
@@ -120,6 +120,20 @@ def set_up(welcome: Welcome) -> None:
     sbd_unit.bind_to_node(welcome.engine)
     sbd.stop_daemons([_HERE])
     sbd.start_daemons([_HERE], list(offered.uuids))
+
+
+def _require_slot_reader(daemon: sbd.SbdDaemon, offered: SbdOffer, engine: Engine) -> None:
+    """Ensure that the node starts only if sbd reads its slot. sbd tolerates a minority of unreadable disks."""
+    has_unit = node_service_control.has_unit()
+    has_same_disks = set(daemon.disks) == set(offered.uuids) and all(
+        sbd.read_uuids([_HERE], disk)[_HERE] in ("", uuid) for disk, uuid in offered.uuids.items()
+    )
+    if not (has_same_disks and (has_unit or daemon.watched) and set(daemon.watched) <= set(offered.uuids)):
+        text = "SBD would report this machine as fenced while it keeps running, so the join cannot be forced"
+        raise Failure(exit_codes.UNSAFE, f"{text}: fix the SBD problem above")
+    if has_unit:
+        claim_unit()
+        sbd_unit.bind_to_node(engine)
 
 
 def commit() -> None:
