@@ -272,6 +272,8 @@ def run_command(session: ShellSession, arguments: list[str]) -> None:
 
 def copy_file(session: ShellSession, arguments: list[str]) -> None:
     """Copy a local file or directory to other nodes."""
+    if not arguments[0]:  # An empty path would resolve to the current directory.
+        raise CommandError("copy: the path is empty: expected a file or directory")
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
     refused = []

@@ -10,6 +10,13 @@ import pytest
 from manage.actions.copy_to_nodes import BYTES_MAX, copy_path
 from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
+from tests.unit.crmsh.shell import run
+
+
+def test_empty_path_does_not_copy_the_current_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "cib.xml").touch()
+    assert "the path is empty" in run(tmp_path / "cib.xml", "cluster copy '' localhost").err
 
 
 def test_directory_is_merged_into_the_target(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
