@@ -226,6 +226,10 @@ def join(session: ShellSession, arguments: list[str]) -> None:
             reject_options("join", _JOIN_OPTIONS, options, f"the stage '{stage}'")
             cluster_firewalld.set_up(session)
         elif options.has("cluster_node"):
+            if session.dry_run:
+                raise CommandError(
+                    "join: -c has no dry run, because it creates an invitation: use a token from 'crm cluster add'"
+                )
             _use_invitation(session, options, *_fetch_invitation(options, logins))
         else:
             _use_invitation(session, options, *_read_invitation(session, options))

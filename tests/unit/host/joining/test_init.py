@@ -112,6 +112,15 @@ def test_existing_cluster_is_replaced_only_on_request(init: Init, tmp_path: Path
     assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]
 
 
+def test_dry_run_of_join_creates_no_invitation(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("manage.actions.ssh_logins.SshLogins.run", lambda *_, **__: pytest.fail("ssh was used"))
+    errors = io.StringIO()
+    session = ShellSession(Here("/nonexistent"), dry_run=True, err_stream=errors)
+    session.path = [LEVEL]
+    run_line(session, "cluster join -c n1")
+    assert "-c has no dry run" in errors.getvalue()
+
+
 def test_quiet_hides_progress_but_not_warnings(init: Init) -> None:
     begun, said = init("-qy -i eth0")
     assert (begun, "INFO" in said, "WARNING" in said) == ([("hacluster", ["eth0"])], False, True)
