@@ -17,7 +17,6 @@ from crmsh.levels.command_progress import print_unless_failure, report_outcome
 from crmsh.levels.configure_commit import find_problems
 from crmsh.levels.configure_load_save import read_source
 from crmsh.levels.dry_run import run_dry
-from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc import exit_codes
 from manage.actions.await_services import DownResource, await_services, down_resources
 from manage.actions.change_result_summary import StateBeforeChange
@@ -124,7 +123,7 @@ class _ApplyRun:
     def run(self) -> None:
         """Check or apply the file. Raises Failure."""
         backend = self._backend
-        if (backend.real if isinstance(backend, DryRunBackend) else backend).is_filtered():
+        if backend.is_filtered():
             raise CommandError(
                 "apply needs read access to the whole CIB, but your ACLs hide part of it. To change individual "
                 "objects, use 'crm configure load update'",

@@ -94,6 +94,10 @@ class DryRunBackend(Backend):
         self._writes, self._before, self._after = writes, before, tried.xml
         return tried.results
 
+    def is_filtered(self) -> bool:
+        """Return whether ACLs may hide part of the real CIB from the user."""
+        return self.real.is_filtered()
+
     def client(self) -> Client:
         """Return a controller connection that allows only read-only requests."""
         if not self.live:

@@ -22,6 +22,13 @@ history n2 batch start 0
 DISPLACED = "colocation apart -inf: batch site; location near batch 10: n1"
 
 
+def test_dry_run_predicts_nothing_from_a_partial_cib(tmp_path, monkeypatch):
+    path = tmp_path / "cib.xml"
+    path.write_bytes(etree.tostring(read(CLUSTER).root))
+    monkeypatch.setattr("manage.cib_backend.FileBackend.is_filtered", lambda _: True)
+    assert "ACLs hide part" in run(path, "resource stop --safe db --dry-run").err
+
+
 @pytest.mark.parametrize(
     ("lines", "words", "error"),
     [
