@@ -177,7 +177,7 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
     the other nodes' votes for quorum.
     """
     if action != "start" and not session.force:
-        cluster_restart.check_corosync_stop(session, nodes)
+        cluster_restart.check_corosync_stop(nodes)
     remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:

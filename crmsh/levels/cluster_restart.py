@@ -6,13 +6,13 @@ import os
 from collections.abc import Sequence
 
 from cib.values.attribute_names import base_name
-from crmd.client import ClientError
+from crmd.client import Client, ClientError
 from crmsh.levels.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
 from host.restarting.cluster_facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
 from manage.actions.run_on_nodes import is_local_node
-from manage.cib_backend import BackendError
+from manage.cib_backend import BackendError, LiveBackend
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from manage.status.reader import read_status
 
@@ -38,11 +38,12 @@ def check(session: ShellSession, nodes: Sequence[str]) -> bool:
     return True
 
 
-def check_corosync_stop(session: ShellSession, nodes: Sequence[str]) -> None:
+def check_corosync_stop(nodes: Sequence[str]) -> None:
     """Raise CommandError if `nodes` (default: this node) would keep running a resource that needs Corosync."""
     try:
-        document = session.backend.parsed()
-    except BackendError:
+        with Client.connect() as client:  # The session would keep its own connection, which the stop breaks.
+            document = LiveBackend(client=client).parsed()
+    except (ClientError, BackendError):
         return
     names = {os.uname().nodename if is_local_node(name) else name for name in nodes or ["localhost"]}
     services = {each.get("id"): corosync_dependent_service(each) for each in document.root.iter("primitive")}

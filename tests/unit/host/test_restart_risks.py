@@ -101,6 +101,16 @@ def test_crm_stops_nothing_unless_forced(monkeypatch):
     assert ran == [(["n1"], ["env", "HEARTBEAT_FORCE=1", "heartbeat", "restart"])]
 
 
+def test_corosync_stop_does_not_open_the_connection_of_the_session(monkeypatch, tmp_path):
+    ran = []
+    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))
+    monkeypatch.setattr(cluster, "_heartbeat", lambda _, action: ran.append(action))
+    monkeypatch.setattr(cluster, "corosync_processes", SimpleNamespace(stop=lambda: ran.append("corosync")))
+    monkeypatch.setattr(cluster, "corosync_here", SimpleNamespace(is_engine=lambda: True))
+    cluster.LEVEL.commands["stop"].run(SimpleNamespace(force=False, backend=None), [])
+    assert ran == ["stop", "corosync"]
+
+
 def test_heartbeat_stops_nothing_unless_forced(monkeypatch, tmp_path):
     ran = []
     monkeypatch.setattr(command, "restart_risks", lambda _: ["n2 would lose quorum"])
