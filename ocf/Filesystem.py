@@ -249,11 +249,14 @@ def _reject_shared_journal(call: Call) -> None:
 
 
 def _eviction(call: Call) -> Eviction:
-    """Return how a stop treats the processes that use the filesystem. A stop replaces invalid values by defaults."""
+    """Return how a stop treats the processes that use the filesystem.
+
+    An invalid signal or delay is only reported, because resources that earlier releases started may have one.
+    """
     term, kill = _signals(call, "term_signals", Signals.SIGTERM), _signals(call, "kill_signals", Signals.SIGKILL)
     delay = re.fullmatch(r"([0-9]*\.)?[0-9]+", call.text("signal_delay").removesuffix("s") or "1")
-    if delay is None and not call.tolerant:
-        fail(Exit.NOT_CONFIGURED, f"parameter signal_delay: {call.text('signal_delay')!r} is not a number of seconds")
+    if delay is None:
+        sys.stderr.write(f"ignoring parameter signal_delay: {call.text('signal_delay')!r} is not a number of seconds\n")
     return Eviction(term, kill, float(delay[0]) if delay else 1.0) if _may_kill(call) else Eviction()
 
 
@@ -271,8 +274,7 @@ def _signals(call: Call, name: str, default: Signals) -> tuple[Signals, ...]:
         try:
             found.append(Signals(int(word)) if is_number(word) else Signals[f"SIG{word.upper().removeprefix('SIG')}"])
         except (KeyError, ValueError):
-            if not call.tolerant:
-                fail(Exit.NOT_CONFIGURED, f"parameter {name}: {word!r} is not a signal such as TERM or 15")
+            sys.stderr.write(f"ignoring {word!r} in parameter {name}: expected a signal such as TERM or 15\n")
     return tuple(found or [default])
 
 

@@ -313,10 +313,9 @@ def _protocol(call: Call) -> int | None:
     if is_number(text) and int(text) < 256:
         return int(text)
     if text and text not in _PROTOCOLS:
-        fail(
-            Exit.NOT_CONFIGURED,
-            f"parameter proto: {text!r} is not a number below 256 or one of {', '.join(_PROTOCOLS)}",
-        )
+        # Not an error, because resources that earlier releases started may have any value.
+        expected = f"a number below 256 or one of {', '.join(_PROTOCOLS)}"
+        sys.stderr.write(f"ignoring parameter proto: {text!r} is not {expected}\n")
     return _PROTOCOLS.get(text)
 
 

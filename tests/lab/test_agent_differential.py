@@ -149,8 +149,8 @@ CASES = {
         "ip=192.0.2.9 lvs_support=true", "eth0 inet 192.0.2.9/24", "ip address add 192.0.2.9/32 dev lo",
         differs="the copy on lo belongs to the machine, and can stay"),
     "invalid values": address(
-        "ip=192.0.2.9", steps="start broadcast=x; start proto=x; stop proto=x broadcast=x", codes="660",
-        differs="the values are invalid on every node"),
+        "ip=192.0.2.9", steps="start broadcast=x; start proto=x; stop proto=x broadcast=x", codes="600",
+        differs="the broadcast address is invalid on every node, and released agents ignored proto"),
     "mount options": Case("Filesystem", f"{TMPFS} options=size=1m,noexec", "noexec"),
     "bind mount": Case("Filesystem", "device=/run/own directory=/run/data fstype=none options=bind", "/run/data tmpfs"),
     "signals": Case(
