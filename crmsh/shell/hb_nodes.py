@@ -34,7 +34,8 @@ DELETE = Tool(
     formats=("text",),
     words=True,
     notes="""
-Run this on a node that stays in the cluster. If any NODE is unknown or runs resources, no node is removed.
+Run this on a node that stays in the cluster. The resources of each NODE move to other nodes first.
+If any NODE is unknown, or its resources cannot move safely, no node is removed.
 'crm cluster remove' does the same, but asks for confirmation.
 """,
 )
