@@ -32,7 +32,7 @@ from heartbeat.ip_addresses import on_device
 from heartbeat.messages import Engine
 from host.install.errors import InstallError
 from host.install.system_setup import claim
-from host.joining import ca_distribution, corosync_join, node_service_control, remoted_control
+from host.joining import ca_distribution, corosync_join, node_service_control, remoted_control, sbd_join
 from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import PORT_DEFAULT, InviterConnection, JoinRefused, NotTrusted, connect
 from host.joining.host_facts import other_software, remote_port_conflicts
@@ -191,6 +191,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
     boot.
     """
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
+    sbd_join.commit()
     for kept in entrance.commit():
         is_of_cluster = not (is_remote or kept.startswith(str(config_files.DIRECTORY)))
         session.info(

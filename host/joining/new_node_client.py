@@ -194,7 +194,6 @@ def join_as_member(
     except BaseException:
         roll_back_join(entrance)
         raise
-    sbd_join.commit()
 
 
 def has_joined(backend: Backend, name: str) -> bool:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import io
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from crmsh.levels import cluster_init
+from crmsh.levels import cluster_init, cluster_join
 from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.root import LEVEL
@@ -67,6 +68,16 @@ def test_undetectable_settings_are_prompted_for(init: Init) -> None:
     assert begun == [("shop", ["eth1", "eth0"])]
     assert "eth0: 10.0.0.1, network 10.0.0.0/24" in said
     assert init(answers=["", "", ""])[0] == [("hacluster", ["eth0"])]
+
+
+def test_finished_setup_leaves_no_sbd_settings_to_roll_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "backup").touch()
+    monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path))
+    monkeypatch.setattr("host.joining.sbd_join._BACKUP", tmp_path / "backup")
+    monkeypatch.setattr(cluster_join, "claim", list)
+    monkeypatch.setattr(cluster_join.node_service_control, "enable", lambda: True)
+    cluster_join.finish(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
+    assert not (tmp_path / "backup").exists()
 
 
 def test_options_replace_all_prompts(init: Init) -> None:
