@@ -11,6 +11,7 @@ from manage.cib_backend import Backend
 from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
 from manage.configuration.bundle_image_check import check_images
 from manage.configuration.monitors_check import check_monitors
+from manage.configuration.remote_ordering_check import check_remote_ordering
 from manage.configuration.sections import configuration_in, primitives
 from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
@@ -38,7 +39,7 @@ def check_for_cluster(
     copy: WorkingCopy, executor: AgentSource, addresses: Callable[[], Mapping[str, str]], *, whole: bool = False
 ) -> list[Report]:
     """Check resources that are to run in this machine's cluster."""
-    return check_agents(copy, executor, whole=whole) + check_addresses(copy, addresses)
+    return check_agents(copy, executor, whole=whole) + check_addresses(copy, addresses) + check_remote_ordering(copy)
 
 
 def check_for_file(copy: WorkingCopy, *, whole: bool = False) -> list[Report]:

@@ -5,7 +5,9 @@ import pytest
 from manage.cib_backend import LiveBackend
 from manage.configuration.agents_check import check_agents
 from manage.configuration.default_hints import default_hints
+from manage.configuration.resources_check import check_for_cluster
 from manage.configuration.working_copy import WorkingCopy
+from tests.transcripts.pengine.clusters import read
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -114,3 +116,15 @@ def test_listings(cib, line, text):
 @pytest.mark.slow
 def test_health_script_runs_the_health_checks(cib):
     assert run(cib, "script run health").out == run(cib, "cluster health").out != ""
+
+
+@pytest.mark.parametrize("line", ["group g d far", "order o d far"])
+@pytest.mark.parametrize("node", ["far", "n1"])
+def test_connection_cannot_be_ordered_after_a_resource_on_its_own_node(line, node):
+    resources = "primitive far ocf:pacemaker:remote\nprimitive d ocf:heartbeat:Dummy"
+    root = read(f"node n1\nnode far\n{resources}\nhistory n1 far start 0\nhistory {node} d start 0").root
+    root.find(".//node[@uname='far']").attrib.update({"id": "far", "type": "remote"})
+    root.find(".//node_state[@uname='far']").attrib.update({"id": "far", "remote_node": "true"})
+    copy = WorkingCopy(root)
+    copy.enter(line)
+    assert [each.code for each in check_for_cluster(copy, None, dict)] == (["remote.order"] if node == "far" else [])
