@@ -63,7 +63,9 @@ def test_every_argument_in_a_usage_line_or_completion_is_described():
 def test_every_long_option_that_a_cluster_or_console_command_parses_is_described():
     known = described("\n".join([*command_details("cluster").values(), command_details("")["console"]]))
     files = [path for pattern in ("cluster*.py", "console*.py") for path in (ROOT / "crmsh/levels").glob(pattern)]
-    parsed = {option for path in files for option in re.findall(r'"(--[a-z-]+)"', path.read_text())}
+    source = "".join(path.read_text() for path in files)
+    without_other_programs = re.sub(r"\b(_run_here|run_on|outputs)\(.*", "", source)
+    parsed = set(re.findall(r'"(--[a-z-]+)"', without_other_programs))
     assert parsed - known == {"--step", "--now"}  # an internal option, and an option of systemctl
 
 
