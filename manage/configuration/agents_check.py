@@ -129,7 +129,7 @@ def _check_agent(
 
 
 def _unknown_operations(copy: WorkingCopy, element: Element, source: Element, metadata: AgentMetadata) -> list[Report]:
-    """Report operations that are neither standard nor in the agent's metadata. Committed ones are only warnings."""
+    """Report operations that are neither standard nor in the agent's metadata. Only new recurring ones are errors."""
     known = {*STANDARD_OPERATIONS, "status", *(action.name for action in metadata.actions)}
     reports = []
     for holder in dict.fromkeys((element, source)):
@@ -140,7 +140,9 @@ def _unknown_operations(copy: WorkingCopy, element: Element, source: Element, me
             text = f"the agent does not list the operation '{name}' in its metadata{advice}"
             report = Report("agent.operation.unknown", "error", text, "primitive", element.get("id", ""))
             old = find_by_id(configuration_in(copy.base), holder.get("id", ""))
-            reports += as_warnings([report]) if old is not None and name in _operation_names(old) else [report]
+            is_new = old is None or name not in _operation_names(old)
+            recurs = any(op.get("name") == name and interval_ms_or(op.get("interval"), 0) for op in holder.iter("op"))
+            reports += [report] if is_new and recurs else as_warnings([report])
     return reports
 
 

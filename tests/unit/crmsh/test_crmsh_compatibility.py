@@ -64,9 +64,10 @@ def test_trace_finds_an_interval_in_another_spelling(cib):
     assert run(cib, MONITORED, "resource trace s monitor 60", "configure show s").out.count("op monitor") == 2
 
 
-def test_unknown_operation_is_an_error_only_when_it_is_added():
+def test_unknown_operation_is_an_error_only_if_it_is_new_and_recurring():
     copy = edited(f"{STATEFUL} op monitor_Slave interval=10s")
-    for checked, severity in ((copy, "error"), (WorkingCopy(copy.cib), "warning")):
+    once = edited(f"{STATEFUL} op monitor_Slave timeout=10s")
+    for checked, severity in ((copy, "error"), (once, "warning"), (WorkingCopy(copy.cib), "warning")):
         (found,) = (each for each in check_agents(checked, None, whole=True) if each.code == "agent.operation.unknown")
         assert found.severity == severity
         assert "op monitor role=Slave" in found.text
