@@ -93,6 +93,8 @@ def _preview(session: ShellSession, proposal: Proposal) -> str:
 
 def _check_node_requirements(session: ShellSession, proposal: Proposal, plan: active_nodes.StartPlan) -> None:
     requirements = proposal.requirements if session.backend.live else ()
+    for line in plan.warnings:
+        session.warning(line)
     if advisory := [each for each in requirements if each.is_advisory]:
         for line in unmet_requirements(advisory):
             session.warning(line)

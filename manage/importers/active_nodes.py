@@ -38,6 +38,7 @@ class StartPlan(Struct):
 
     nodes: dict[str, str] = field(default_factory=dict)
     notes: list[PreviewNote] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
     """The reasons to reject the import."""
 
@@ -92,7 +93,8 @@ def plan_start(
             cause = f"was active on {' and '.join(active)}" if active else "has no known active node"
             text = f"{group} {cause}, so it may start on a standby node with outdated data: {advice}"
             plan.notes.append(PreviewNote(Verdict.TO_DO, service.place, text))
-            plan.problems += [text] if active or seen.has_log else []
+            is_harmful = active or (seen.has_log and service.may_promote)
+            (plan.problems if is_harmful else plan.warnings).append(text)
     if len({node for each in evidence.values() for node in each.is_active}) > 1:
         text = (
             "several nodes are MASTER: stop keepalived on all nodes at the same time, or the last node takes over "

@@ -100,6 +100,8 @@ class MigratedService(Struct, frozen=True):
     """The active node according to the imported files."""
     stable_nodes: tuple[str, ...] | None = None
     """The nodes from which the group would not fail back at once, or None if that is unknown."""
+    may_promote: bool = False
+    """Whether the group has notify scripts, which may promote a database on the node where it starts."""
 
 
 class Proposal(Struct, frozen=True):

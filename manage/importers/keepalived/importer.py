@@ -67,7 +67,14 @@ def _migrated(service: Service) -> MigratedService:
     router = max(service.routers, key=lambda router: any(each.addresses for each in router.values()))
     tests = {node: activity_tests(instance) for node, instance in router.items()}
     files = (notify_scripts.starting_state(service),) if service.notify_program else ()
-    return MigratedService(service.group_id, service.first.place, tests, is_sticky(service), files)
+    return MigratedService(
+        service.group_id,
+        service.first.place,
+        tests,
+        is_sticky(service),
+        files,
+        may_promote=bool(service.notify_program),
+    )
 
 
 def _add(service: Service, placement: Placement, servers: VirtualServers, objects: ResourceBuilder) -> None:

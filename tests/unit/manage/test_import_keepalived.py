@@ -870,7 +870,7 @@ def test_preview_shows_sudo_rules_and_masks_passwords() -> None:
     ],
 )
 def test_service_starts_on_its_last_master(active, logged, has_log, requested, node, message, is_rejected):
-    proposal, copy = imported(instance("nopreempt", "@n1 priority 150"))
+    proposal, copy = imported(instance("nopreempt", "@n1 priority 150", "notify_master /bin/promote"))
     evidence = {"web": active_nodes.Evidence(active.split(), logged.split(), has_log.split())}
     wanted = active_nodes.requested_nodes(proposal.services, requested.split())
     plan = active_nodes.plan_start(proposal.services, wanted, evidence)
@@ -878,6 +878,12 @@ def test_service_starts_on_its_last_master(active, logged, has_log, requested, n
     assert (message in plan.notes[0].text, bool(plan.problems)) == (True, is_rejected)
     assert where(copy, {"n1": {}, "n2": {}}) == (node or "n1")
     assert where(copy, {"n1": {}, "n2": {"link-eth0": None}}) == ("" if node else "n1")
+
+
+def test_unknown_master_causes_only_a_warning_without_notify_scripts():
+    services = imported(instance("nopreempt"))[0].services
+    plan = active_nodes.plan_start(services, {}, {"web": active_nodes.Evidence(has_log=["n1"])})
+    assert (plan.problems, "--start-on web=NODE" in plan.warnings[0]) == ([], True)
 
 
 def test_state_master_breaks_a_tie_without_causing_failback():
