@@ -13,13 +13,13 @@ from ipc.files.node_directories import NodeDirectories
 
 
 @contextmanager
-def locked(session: ShellSession, command: str) -> Iterator[None]:
+def locked(session: ShellSession, command: str, level: str = "cluster") -> Iterator[None]:
     """Hold the lock that serialises `crm cluster join` and similar commands, for the duration of a `with` block.
 
     Wait if another command holds it. Raises CommandError.
     """
     directories = NodeDirectories.from_environment()
-    lock = MembershipLock(f"'crm cluster {command}'", lambda: Client.connect(directories))
+    lock = MembershipLock(f"'crm {level} {command}'", lambda: Client.connect(directories))
     try:
         if session.backend.live and not session.dry_run and _is_running_member(directories):
             _acquire(session, lock)

@@ -65,7 +65,7 @@ class StackStatus(Struct, frozen=True):
     rings: list[Ring]
 
 
-def _on_corosync(run: Run, without: Run | None = None) -> Run:
+def on_corosync(run: Run, without: Run | None = None) -> Run:
     """Wrap a command that needs Corosync.
 
     If the cluster uses the native stack instead, the wrapper calls the fallback command `without`, or raises
@@ -216,12 +216,17 @@ def _validate_and_write(session: ShellSession, before: str, after: str, told: st
     if not session.force:
         _refuse_new_risks(session, before, after)
     if session.dry_run:
-        text = "\n".join(differences(readable(before), readable(after), ("now", "then"), context=1))
-        session.report(Diff(text), text)
+        report_difference(session, before, after)
         return
     local_corosync.write_text(after)
     if local_corosync.is_engine():
         session.info(told)
+
+
+def report_difference(session: ShellSession, before: str, after: str) -> None:
+    """Print the change to corosync.conf as the result of a dry run."""
+    text = "\n".join(differences(readable(before), readable(after), ("now", "then"), context=1))
+    session.report(Diff(text), text)
 
 
 def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
@@ -385,28 +390,29 @@ LEVEL = Level(
     name="corosync",
     summary="manage Corosync, if it is the cluster stack",
     commands=commands(
-        Command("show", _on_corosync(show), "show", "show this node's corosync.conf", maximum=0),
-        Command("get", _on_corosync(get, _get_native), "get PATH", "show a setting in corosync.conf", minimum=1,
+        Command("show", on_corosync(show), "show", "show this node's corosync.conf", maximum=0),
+        Command("get", on_corosync(get, _get_native), "get PATH", "show a setting in corosync.conf", minimum=1,
                 maximum=1, complete=_paths, example="get nodelist.node.ring0_addr"),
-        Command("set", _on_corosync(set_value), "set PATH VALUE [INDEX]", "change a setting in corosync.conf",
+        Command("set", on_corosync(set_value), "set PATH VALUE [INDEX]", "change a setting in corosync.conf",
                 minimum=2, maximum=3, complete=_paths, example="set totem.token 5000"),
-        Command("edit", _on_corosync(edit), "edit", "edit corosync.conf", maximum=0),
-        Command("add-node", _on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to corosync.conf",
+        Command("edit", on_corosync(edit), "edit", "edit corosync.conf", maximum=0),
+        Command("add-node", on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to corosync.conf",
                 aliases=("add_node",), minimum=1, maximum=2, example="add-node 10.0.0.3 n3"),
-        Command("del-node", _on_corosync(del_node), "del-node ADDRESS", "remove a node from corosync.conf",
+        Command("del-node", on_corosync(del_node), "del-node ADDRESS", "remove a node from corosync.conf",
                 aliases=("del_node",), minimum=1, maximum=1, complete=_addresses, example="del-node 10.0.0.3"),
-        Command("diff", _on_corosync(diff), "diff [--checksum] [NODE…]",
+        Command("diff", on_corosync(diff), "diff [--checksum] [NODE…]",
                 "compare corosync.conf with the other nodes' copies", arguments=("node",), repeat=True,
                 example="diff n2"),
-        Command("push", _on_corosync(push), "push [NODE…]", "copy corosync.conf to other nodes", arguments=("node",),
+        Command("push", on_corosync(push), "push [NODE…]", "copy corosync.conf to other nodes", arguments=("node",),
                 repeat=True, example="push n2"),
-        Command("pull", _on_corosync(pull), "pull NODE", "copy corosync.conf from another node", minimum=1, maximum=1,
+        Command("pull", on_corosync(pull), "pull NODE", "copy corosync.conf from another node", minimum=1, maximum=1,
                 arguments=("node",), example="pull n1"),
-        Command("reload", _on_corosync(reload, _reload_native), "reload", "reload corosync.conf on all nodes",
+        Command("reload", on_corosync(reload, _reload_native), "reload", "reload corosync.conf on all nodes",
                 maximum=0),
-        Command("status", _on_corosync(status, _status_native), "status [ring|quorum|qdevice|qnetd]",
+        Command("status", on_corosync(status, _status_native), "status [ring|quorum|qdevice|qnetd]",
                 "show the status of the links, quorum or quorum device", maximum=1,
                 arguments=("ring|quorum|qdevice|qnetd",), example="status quorum"),
-        Command("log", _on_corosync(log), "log", "show the end of Corosync's log file", maximum=0),
+        Command("log", on_corosync(log), "log", "show the end of Corosync's log file", maximum=0),
     ),
+    below={"link": "crmsh.levels.corosync_link"},
 )  # fmt: skip

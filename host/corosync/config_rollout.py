@@ -15,6 +15,7 @@ from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FilesChanged
 from heartbeat.config.corosync_conf import Section, config_digest, encoded, parse, with_value
+from heartbeat.config.corosync_nodes import LINKS_MAX
 from heartbeat.crypto.key_wrapping import wrap_key
 from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
 from host.corosync import local_corosync, node_list
@@ -135,24 +136,28 @@ class Rollout:
             self._put(text)
         self._reload()
 
+    def unconnected(self, links: Collection[int]) -> tuple[str, ...]:
+        """Query the members, and return a message line for each one that the given links do not fully connect."""
+        states = {each.node: each.taken.now for each in self._request(None, trial=True).members}
+        members = {each.node for each in self._seen.members} | states.keys()
+        prefixes, lines = tuple(f"ring{link} " for link in links), []
+        for node in sorted(members):
+            now = states.get(node)
+            usable = [link for link in now.all_links if link.name.startswith(prefixes)] if now else []
+            if not usable:
+                lines.append(f"  {node} reports no such link")
+            elif missing := members - {node, *(peer for link in usable for peer in link.heard)}:
+                lines.append(f"  {node} cannot reach {', '.join(sorted(missing))}")
+        return tuple(lines)
+
     def _refuse_last_link(self, name: str, gone: Collection[int]) -> None:
-        told = {each.node: each.taken.now for each in self._seen.members if each.taken.now is not None}
-        prefixes = tuple(f"ring{link} " for link in gone)
-        for node, now in told.items():
-            heard = {peer for link in now.all_links if not link.name.startswith(prefixes) for peer in link.heard}
-            if len(now.all_links) <= len(gone) or not heard >= told.keys() - {node}:
-                text = (
-                    "Corosync cannot change an address on the only working link. Run 'crm cluster stop' on "
-                    f"{name} first, which stops or moves its services"
-                )
-                raise Failure(
-                    exit_codes.UNAVAILABLE,
-                    text,
-                    (
-                        f"  Then repeat this command on {name}. If other members are running, also repeat it "
-                        "on one of them.",
-                    ),
-                )
+        if self.unconnected([link for link in range(LINKS_MAX) if link not in gone]):
+            text = (
+                "Corosync cannot change an address on the only working link. Run 'crm cluster stop' on "
+                f"{name} first, which stops or moves its services"
+            )
+            then = f"  Then repeat this command on {name}. If other members are running, also repeat it on one of them."
+            raise Failure(exit_codes.UNAVAILABLE, text, (then,))
 
     def remove(self, name: str, *, trial: bool = False) -> None:
         """Remove a node from the node list. The change takes effect when Corosync has stopped on that node."""
