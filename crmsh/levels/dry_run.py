@@ -23,7 +23,8 @@ else:
 _ON_MACHINES = {
     "": "console",
     "alert": "test",
-    "cluster": "add address adopt copy disable enable engine leave remove restart run start stop",
+    "cluster": "add address adopt copy disable enable engine geo_init geo_init_arbitrator geo_join leave remove "
+    "restart run start stop",
     "configure": "rsctest",
     "maintenance": "action",
     "ra": "test",
