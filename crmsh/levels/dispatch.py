@@ -285,9 +285,9 @@ def leave_all(session: ShellSession) -> None:
 
 
 OTHER_WAYS = {
-    "cluster.geo_init": "grant tickets with 'crm site ticket grant TICKET', or use booth",
+    "cluster.crash_test": "instead of --fence-node, use 'crm cluster drill --reset NODE'. To simulate daemon crashes "
+    "and network partitions, use 'crm cluster drill --random 24'",
 }
-_SAME = {"cluster.geo_join": "cluster.geo_init"}
 
 
 def alternative_for(name: str) -> str:
@@ -295,8 +295,7 @@ def alternative_for(name: str) -> str:
 
     Return "" if there is no advice.
     """
-    name = name.replace("-", "_")
-    return OTHER_WAYS.get(_SAME.get(name, name), "")
+    return OTHER_WAYS.get(name.replace("-", "_"), "")
 
 
 # The skill-level preference guards against a user's own mistakes. It is not access control.
