@@ -40,10 +40,11 @@ def test_links_change_without_a_new_membership_and_a_renamed_node_rejoins() -> N
         site.do(block("corosync.md", "## Adding, changing and removing links").replacing(names))
         for node in site.names:
             assert f"addr\t= {second[node]}" in site.do("corosync-cfgtool -s", node)
+            site.everywhere(f"sed 's/{site[node].address}/{second[node]}/' /etc/hosts >hosts; cat hosts >/etc/hosts")
         is_well(site)
         assert ring(site) == membership
 
-        site.do(block("nodes.md", "## Renaming a node").replacing(names), "node2")
+        site.do(block("nodes.md", "## Renaming a node").replacing({"n1": "node1"}), "node2")
         site.says("crm_mon -1", "db2: standby")
         site.do("crm resource param power delete pcmk_host_list")
         site.do("crm -w resource param power set pcmk_host_map 'node1:node1;db2:node2'")

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 WATCHED = ("docs/user/geo-clusters.md", "crmsh/levels/cluster_geo.py", "manage/actions/booth_files.py")
 SERVICE = """\
 property stonith-enabled=false
-primitive db ocf:lab:Logged
+primitive db ocf:lab:Logged params lab=/lab
 rsc_ticket db-with-data data: db loss-policy=stop
 """
 
@@ -21,9 +21,9 @@ rsc_ticket db-with-data data: db loss-policy=stop
 @pytest.mark.long(seconds=90, watches=WATCHED)
 def test_service_moves_between_sites() -> None:
     with machines(4, packages=("openssh-server",)) as site:
-        names = {"n1": "node1", "10.1.0.9": SITES["east"], "10.2.0.9": SITES["west"], "10.3.0.1": "node4"}
-        (init,) = block("geo-clusters.md", "On east's node").replacing(names).commands
-        (join,) = block("geo-clusters.md", "On one node of west").replacing(names).commands
+        sites, source = {"10.1.0.9": SITES["east"], "10.2.0.9": SITES["west"]}, {"n1": "node1"}
+        (init,) = block("geo-clusters.md", "On east's node").replacing(sites | {"10.3.0.1": "node4"}).commands
+        (join,) = block("geo-clusters.md", "On one node of west").replacing(sites | source).commands
         grant = block("geo-clusters.md", "## Making a service depend")
         site.install()
         site.allow_ssh()
@@ -36,7 +36,7 @@ def test_service_moves_between_sites() -> None:
         assert "node2 already has" in refused(site, f"({init.replace(SITES['east'], site['node2'].address)})")
         site.do(init)
         site.do(join, "node3")
-        site.do(block("geo-clusters.md", "Finally, set up").replacing(names), "node4")
+        site.do(block("geo-clusters.md", "Finally, set up").replacing(source), "node4")
         site.do("systemctl is-enabled booth@booth", "node4")
         site.do(init)
         site.do("rm /etc/booth/*", "node2")
