@@ -21,7 +21,7 @@ nav:
   - Getting started: [demo.md, installation.md, tutorial.md]
   - Cluster setup: [networks.md, quorum.md, timeouts.md, corosync.md]
   - Fencing (STONITH): [fencing.md, sbd.md]
-  - Resources: [resources.md, constraints.md, failures.md, cib-xml.md, remote-nodes.md, bundles.md, live-migration.md]
+  - Resources: [resources.md, constraints.md, failures.md, cib-xml.md, remote-nodes.md, bundles.md, live-migration.md, geo-clusters.md]
   - Recipes: [web-server.md, nfs.md, drbd.md, databases.md, cluster-filesystems.md, load-balancers.md, clouds.md]
   - Administration: [crm.md, console.md, maintenance.md, rolling-restart.md, nodes.md, node-options.md, upgrade.md, backup.md, remote-administration.md]
   - Automation: [apply.md, scripting.md, unattended-setup.md, ansible.md]

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
         cluster_drill,
         cluster_engine,
         cluster_fence_test,
+        cluster_geo,
         cluster_health,
         cluster_info,
         cluster_init,
@@ -60,6 +61,7 @@ else:
     cluster_check = on_demand("crmsh.levels.cluster_check")
     cluster_drill = on_demand("crmsh.levels.cluster_drill")
     cluster_engine = on_demand("crmsh.levels.cluster_engine")
+    cluster_geo = on_demand("crmsh.levels.cluster_geo")
     cluster_health = on_demand("crmsh.levels.cluster_health")
     cluster_info = on_demand("crmsh.levels.cluster_info")
     cluster_init = on_demand("crmsh.levels.cluster_init")
@@ -443,6 +445,14 @@ LEVEL = Level(
         Command("fence-test", cluster_fence_test.fence_test, "fence-test [--reset NODE]",
                 "test every fence device from every node", maximum=2, arguments=("--reset", "node"), changes=True,
                 example="fence-test"),
+        Command("geo_init", cluster_geo.init, "geo_init -s SITES [-a HOST] [-t TICKETS] [-F]",
+                "make this cluster the first site of a geo cluster", aliases=("geo-init",),
+                example="geo_init -s a=10.1.0.9,b=10.2.0.9 -a 10.3.0.1 -t data"),
+        Command("geo_join", cluster_geo.join, "geo_join -c HOST -s SITES [-F]", "add this cluster to a geo cluster",
+                aliases=("geo-join",), example="geo_join -c n1 -s a=10.1.0.9,b=10.2.0.9"),
+        Command("geo_init_arbitrator", cluster_geo.init_arbitrator, "geo_init_arbitrator -c HOST [-F]",
+                "make this machine a geo cluster's arbitrator", aliases=("geo-init-arbitrator",),
+                example="geo_init_arbitrator -c n1"),
         Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a shell command on all nodes", minimum=1,
                 arguments=("", "node"), repeat=True, example="run 'uptime'"),
         Command("copy", copy_file, "copy PATH [NODE…]", "copy a file or directory to other nodes", minimum=1,

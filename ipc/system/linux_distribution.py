@@ -86,6 +86,8 @@ _ALL_DEVICES = "fence-agents-base fence-agents-extra"
 _PACKAGES = {
     "apache2": {"Fedora": "httpd"},
     "awscli": {"Ubuntu": "", "Fedora": "awscli2", "SUSE": "aws-cli"},  # Ubuntu has a snap
+    "booth": {"Fedora": "booth-arbitrator"},
+    "booth-pacemaker": {"Fedora": "booth-site", "SUSE": "booth"},
     "dlm-controld": {"Fedora": "dlm", "SUSE": "libdlm"},
     "drbd-utils": {"Fedora": "drbd-utils drbd-pacemaker"},
     "fence-agents-aws": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
