@@ -17,9 +17,10 @@ from heartbeat.config.ha_cf_editing import watchdog_of, with_watchdog
 from host.restarting.cluster_facts import member_trials
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.edit_configuration import set_property
+from manage.actions.edit_configuration import edit
 from manage.actions.editing_node_files import change_file
 from manage.actions.run_on_nodes import is_local_node, run_on
+from manage.actions.sbd_fence_devices import set_option
 from manage.actions.shared_disks import TIMEOUT_S, outputs
 
 PROPERTY = "fencing-watchdog-timeout"
@@ -61,13 +62,14 @@ def enable(session: ShellSession, nodes: Sequence[str]) -> None:
         text = f"watchdog fencing was not enabled, because the watchdog cannot reset {', '.join(unarmed)}"
         raise CommandError(f"{text}: run 'heartbeat status' there, and see the log for the reason")
     if not cluster_options(session.backend.parsed()).watchdog_timeout_ms:
-        set_property(session.backend, PROPERTY, "-1")
-    set_property(session.backend, "stonith-enabled", "true")
+        edit(session.backend, lambda copy: set_option(copy, PROPERTY, "-1"))
+    if not cluster_options(session.backend.parsed()).stonith_enabled:
+        edit(session.backend, lambda copy: set_option(copy, "stonith-enabled", "true"))
 
 
 def disable(session: ShellSession, nodes: Sequence[str]) -> None:
     """Disable watchdog fencing and release the watchdog devices."""
-    set_property(session.backend, PROPERTY, "0")
+    edit(session.backend, lambda copy: set_option(copy, PROPERTY, "0"))
     wait_until_idle(session)
     use_watchdogs(session, dict.fromkeys(nodes, ""))
 

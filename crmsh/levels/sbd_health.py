@@ -40,7 +40,7 @@ from stonith.sbd import (
 
 Headers = Mapping[str, Mapping[str, int]]
 """The timeouts on each disk."""
-_DISABLED = "fencing is disabled: run 'crm configure property stonith-enabled=true'"
+_DISABLED = "fencing is disabled: run 'crm configure property fencing-enabled=true'"
 _FIX = "run 'crm cluster health sbd --fix'"
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.configuration import cluster_options
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from manage.actions.sbd import (
@@ -62,13 +63,20 @@ def set_on_all(copy: WorkingCopy, parameter: str, value: str) -> None:
             delete_parameter(copy, find_resource(copy, name), _PARAMETERS, parameter)
 
 
+def set_option(copy: WorkingCopy, name: str, value: str) -> None:
+    """Set a cluster property under each of its names that is in use, so that no synonym overrides the value."""
+    used = {pair.get("name") for pair in copy.root.iterfind("crm_config/*/nvpair")}
+    for synonym in [each for each in OPTION_BY_NAME[name].names if each in used] or [name]:
+        copy.enter(f"property {synonym}={value}")
+
+
 def enable_fencing(copy: WorkingCopy) -> None:
     """Enable fencing and the fence_sbd resources. If there is none, create one, whose disks the caller must set."""
     if not sbd_devices(copy):
         copy.enter(f"primitive {copy.free_id('fencing-sbd')} stonith:{AGENT} op monitor interval=3600s timeout=60s")
     set_stopped(copy, sbd_devices(copy), stopped=False)
     if not cluster_options(copy.document).stonith_enabled:
-        copy.enter("property stonith-enabled=true")
+        set_option(copy, "stonith-enabled", "true")
 
 
 def is_fencing_timeout_short(copy: WorkingCopy, msgwait_s: int) -> bool:
@@ -87,6 +95,6 @@ def raise_timeouts(copy: WorkingCopy, msgwait_s: int) -> list[str]:
             set_parameter(copy, find_resource(copy, name), _PARAMETERS, "power_timeout", str(needed), join=True)
             changes.append(f"power_timeout of {name} was raised to {needed} s")
     if is_fencing_timeout_short(copy, needed - 1):
-        copy.enter(f"property stonith-timeout={needed}s")
+        set_option(copy, "stonith-timeout", f"{needed}s")
         changes.append(f"stonith-timeout was raised to {needed} s")
     return changes
