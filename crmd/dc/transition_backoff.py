@@ -92,7 +92,7 @@ class Repetition:
             return ""
         named = sorted(self._last, key=lambda name: (name not in self._why, name))
         parts = [
-            f"{name} ({self._why.get(name, 'succeeded but was scheduled again')})" for name in named[:NAMED_ACTIONS_MAX]
+            f"{name} ({self._why.get(name, 'scheduled again without an error')})" for name in named[:NAMED_ACTIONS_MAX]
         ]
         if more := len(named) - len(parts):
             parts.append(f"{more} more")
