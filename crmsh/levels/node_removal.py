@@ -134,11 +134,11 @@ def _remove_local(session: ShellSession, name: str) -> None:
     crmsh requires -F for the local node, so the option does not show that the user accepts any other risk.
     """
     is_last = {*voters(session.backend.parsed()), *session.backend.client().state().members} == {name}
+    if not is_last:
+        _check_evacuation(session, [name])
     before = session.agree, session.force
     session.agree, session.force = True, False
     try:
-        if not is_last:
-            _check_evacuation(session, [name])
         if session.dry_run:
             session.info("the cluster would be dissolved" if is_last else f"{name} would leave the cluster")
         elif is_last:
@@ -239,7 +239,8 @@ def _check_evacuation(session: ShellSession, names: list[str]) -> None:
     else:
         text = f"resources are running on {places}: run 'crm node standby {next(iter(used))}' to move them"
     details = tuple(f"  {risk}" for risk in risks)
-    raise CommandError(f"{text}, or use --force to stop them there and remove the node anyway", details)
+    option = "'crm cluster leave -F'" if is_local_node(names[0]) else "--force"
+    raise CommandError(f"{text}, or use {option} to stop them there and remove the node anyway", details)
 
 
 def _remove(session: ShellSession, name: str, force: bool) -> None:

@@ -50,7 +50,7 @@ def test_cluster_is_created_over_ssh_and_dissolved() -> None:
         site.says("pacekeeper crm cluster info", "state: removed")
 
         device = "crm cluster init qdevice --qnetd-hostname node3 --qnetd-port 5410 --qdevice-heuristics /bin/true"
-        site.do("crm -w configure primitive app ocf:lab:Logged", "node2")
+        site.do("crm -w configure primitive app ocf:lab:Logged params lab=/lab", "node2")
         assert "use -F to keep them running" in refused(site, device, "node2")
         before = site.lab.journal.read_text().count("stop")
         site.do(f"{device} -F", "node2")
