@@ -19,7 +19,7 @@ _ENABLE = f"""\
 set -e
 command -v firewall-cmd >/dev/null || exit {_NOT_INSTALLED}
 for service; do
-    if firewall-cmd -q --state; then
+    if firewall-cmd -q --state || systemctl -q is-active firewalld; then
         firewall-cmd -q --add-service="$service" || {{ firewall-cmd --reload; firewall-cmd --add-service="$service"; }}
         firewall-cmd --permanent --add-service="$service"
     else
