@@ -119,8 +119,7 @@ def _check_machines(session: ShellSession, wanted: _Filesystem, nodes: list[str]
         raise CommandError(f"SBD uses {min(shared)}: choose another disk for the filesystem")
     for disk in wanted.disks:
         shared_disks.require_unused(nodes, disk)
-        if not session.force:
-            shared_disks.require_blank(nodes, disk)
+        shared_disks.require_blank(nodes, disk)
     if used := _failing(nodes, _IS_FREE, wanted.directory):
         raise CommandError(f"{wanted.directory} is mounted or not empty on {used}: choose another directory with -m")
     programs = {"dlm_controld": "dlm-controld", f"mkfs.{wanted.kind}": _PACKAGES[wanted.kind]}

@@ -140,8 +140,7 @@ def plan(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> P
     new = [disk for disk in disks if disk not in before or not headers[disk]]
     for disk in new:
         shared_disks.require_unused(nodes, disk)
-        if not session.force:
-            shared_disks.require_blank(nodes, disk, only_signatures=disk not in to_write)
+        shared_disks.require_blank(nodes, disk, only_signatures=disk not in to_write)
     for disk in () if session.force else to_write:
         if others := sorted({slot.node for slot in read_slots(reader_of(nodes), disk)} - set(nodes)):
             text = f"{disk} has slots for {', '.join(others)}, so rewriting it could reset the nodes of another cluster"

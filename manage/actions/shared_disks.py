@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Sequence
 
 from ipc import exit_codes
@@ -80,4 +81,6 @@ def require_blank(nodes: Sequence[str], disk: str, *, only_signatures: bool = Fa
         found = ["not a known filesystem"] * any(dump.strip("0* \n") for dump in dumps)
     if found:
         text = f"all data on {disk} would be lost, and the disk is not empty ({', '.join(found)})"
-        raise Failure(exit_codes.ERROR, f"{text}: check the disk name, or use -F to overwrite the disk")
+        quoted = shlex.quote(disk)
+        erase = f"wipefs --all {quoted} && dd if=/dev/zero of={quoted} bs=1M count=1 conv=fsync"
+        raise Failure(exit_codes.ERROR, f"{text}: check the disk name", (f"  To discard the data, run: {erase}",))

@@ -41,12 +41,17 @@ def attach(site: Site, path: str) -> None:
     site.everywhere(f"mknod {path} b {os.major(number)} {os.minor(number)}")
 
 
+def erase(site: Site, *paths: str) -> None:
+    for path in paths:
+        site.do(f"dd if=/dev/zero of={path} bs=1M count=1 conv=fsync")
+
+
 def substitute(site: Site, path: str, script: str) -> None:
     for name in site.names:
         site.do(f"rm -f {path}; install -D /dev/stdin {path}", name, stdin=f"#!/bin/sh\n{script}\n")
 
 
-@pytest.mark.long(seconds=60, watches=(*WATCHES, "host/joining/sbd_join.py"))
+@pytest.mark.long(seconds=120, watches=(*WATCHES, "host/joining/sbd_join.py"))
 def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> None:
     with machines(units=UNITS) as site:
         site.everywhere(HARMLESS)
@@ -54,7 +59,8 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         site.form(["node1"], fencing=False)
         attach(site, "/dev/one")
         attach(site, "/dev/two")
-        assert "not empty (ext4)" in site.ask("crm cluster init sbd -y -s /dev/one")
+        erase(site, "/dev/two")
+        assert "not empty (ext4)" in site.ask("crm cluster init sbd -F -s /dev/one")
         assert "mounted at /mnt" in site.ask("mount /dev/one /mnt; crm -F cluster init sbd -s /dev/one; umount /mnt")
         site.do("wipefs -a /dev/one; sbd -d /dev/one -1 30 -4 60 create; crm configure property fencing-enabled=false")
         site.do(block("sbd.md", "Run the setup on one node").replacing({"/dev/disk/by-id/scsi-1-part1": "/dev/one"}))
@@ -108,7 +114,7 @@ def test_watchdog_fencing_is_enabled_only_with_a_working_watchdog() -> None:
         assert "watchdog-timeout=-1" in site.do("crm configure show")
 
 
-@pytest.mark.long(seconds=40, watches=("crmsh/levels/cluster_init_filesystem.py",))
+@pytest.mark.long(seconds=70, watches=("crmsh/levels/cluster_init_filesystem.py",))
 def test_filesystems_share_one_lock_manager_and_spare_disks_in_use() -> None:
     """The host's kernel has no DLM, so scripts replace the agents and mkfs."""
     with cluster(1, packages=["corosync"], units=UNITS, fencing=False, engine="corosync") as site:
@@ -122,9 +128,11 @@ def test_filesystems_share_one_lock_manager_and_spare_disks_in_use() -> None:
         for kind in ("gfs2", "ocfs2"):
             substitute(site, f"/usr/sbin/mkfs.{kind}", 'for disk; do :; done; mkfs.ext2 -q "$disk"')
         assert "requires fencing" in site.ask("crm -F cluster init gfs2 -g /dev/one")
+        erase(site, "/dev/sbd")
         site.do("sbd -d /dev/sbd -1 30 -4 60 create; crm -F cluster init sbd -s /dev/sbd")
         assert "SBD uses" in site.ask("crm -F cluster init gfs2 -g /dev/sbd")
-        assert "not empty (ext4)" in site.ask("crm cluster init gfs2 -y -g /dev/one")
+        assert "not empty (ext4)" in site.ask("crm cluster init gfs2 -F -g /dev/one")
+        erase(site, "/dev/one", "/dev/two")
         assert "/etc is mounted or not empty" in site.ask("crm -F cluster init gfs2 -g /dev/one -m /etc")
         site.do("crm -F cluster init gfs2 -g /dev/one; crm -F cluster init ocfs2 -o /dev/two -m '/srv/my data'")
         shown = site.do("crm configure show")

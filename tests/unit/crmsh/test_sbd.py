@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 import sys
 from pathlib import Path
 
@@ -249,10 +250,12 @@ def test_wizard_reads_msgwait_from_the_disk(root: Path) -> None:
 @pytest.mark.parametrize(
     "content", [bytes(70_000) + b"raw database", bytes(4086) + b"SWAP-SPACE" + bytes(1 << 20)], ids=["raw", "swap"]
 )
-def test_disk_with_data_is_overwritten_only_with_force(root: Path, content: bytes) -> None:
+def test_disk_with_data_is_used_only_after_the_user_erases_it(root: Path, content: bytes) -> None:
     (root / "one").write_bytes(content)
-    assert "the disk is not empty" in run(root / "cib.xml", f"sbd device add {root}/one -y").err
+    refusal = run(root / "cib.xml", f"sbd device add {root}/one -F").err
+    assert "the disk is not empty" in refusal
     assert (root / "one").read_bytes() == content
+    subprocess.run(["sh", "-c", refusal.partition("run: ")[2]], check=True)
     assert not run(root / "cib.xml", f"sbd device add {root}/one -F").failed
 
 
