@@ -54,7 +54,7 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     """Create a cluster on this machine, or run one stage of the setup."""
     require_live_cib(session)
     options = parse_arguments(arguments)
-    with applied(session, options) as logins, _warning_about_force(session, options):
+    with applied(session, options) as logins:
         if options.words:
             stage = named_stage(options)
             with locked(session, "init"):
@@ -65,19 +65,6 @@ def init(session: ShellSession, arguments: list[str]) -> None:
             if not (wishes.if_needed and _keep_existing(session, wishes, entrance)):
                 _create(session, wishes, entrance, options, logins)
                 session.report(SetupResult("changed"))
-
-
-@contextmanager
-def _warning_about_force(session: ShellSession, options: Parsed) -> Iterator[None]:
-    """Extend a Failure with the disks that -F would erase. Errors may recommend -F before the disks are checked."""
-    try:
-        yield
-    except Failure as error:
-        disks = ", ".join(disk for key in ("sbd_device", "gfs2", "ocfs2") for disk in options.all(key))
-        if session.force or not disks:
-            raise
-        warning = f"  Warning: with -F, the command overwrites any data on {disks} without asking."
-        raise CommandError(error.text, (*error.details, warning), error.rc) from None
 
 
 def _keep_existing(session: ShellSession, wishes: InitOptions, entrance: JoinFiles) -> bool:

@@ -120,7 +120,6 @@ def test_existing_cluster_is_replaced_only_on_request(init: Init, tmp_path: Path
     begun, said = init("-y -i eth0")
     assert begun == []
     assert "-F to move its files aside and create a new cluster" in said
-    assert "overwrites any data on /dev/shared" in init("-y -i eth0 -s /dev/shared")[1]
     assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]
 
 
