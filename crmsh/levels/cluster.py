@@ -188,7 +188,8 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
         _run_on_nodes(session, members, ["heartbeat", "stop"], by_ssh=True)
     for step in ("stop", "start") if action == "restart" else (action,):
         if members:
-            _run_on_nodes(session, members, ["crm", "cluster", step], by_ssh=True)
+            force = ["-F"] if session.force and step == "stop" else []
+            _run_on_nodes(session, members, ["crm", *force, "cluster", step], by_ssh=True)
         elif not nodes:
             _heartbeat(session, step)
             (corosync_processes.stop if step == "stop" else corosync_processes.sync_qdevice)()
