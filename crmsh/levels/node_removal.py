@@ -275,10 +275,7 @@ def _remove_traces(session: ShellSession, name: str) -> None:
     if session.dry_run:
         return
     if session.backend.live and local_corosync.is_engine():
-        rollout = Rollout(session.backend.client())
-        rollout.remove(name)
-        rollout.wait_until_applied()
-        cluster_on_corosync.warn_offline_nodes(session, rollout.off)
+        _remove_from_corosync_conf(session, name)
         return
     problems = _remove_from_ha_cf(session, name, ha_cf)
     for node, problem in problems.items():
@@ -286,6 +283,24 @@ def _remove_traces(session: ShellSession, name: str) -> None:
     if problems:
         text = f"{name} was removed, but is still listed in {ha_cf} on {', '.join(problems)}"
         raise CommandError(f"{text}: remove it from the 'node' and 'ucast' lines there")
+
+
+def _remove_from_corosync_conf(session: ShellSession, name: str) -> None:
+    """Remove a stopped node from the node list. Retry if its departure interrupts the request."""
+    deadline = time.monotonic() + LEAVE_S_MAX
+    while True:
+        try:
+            rollout = Rollout(session.backend.client())
+            rollout.remove(name)
+            rollout.wait_until_applied()
+            break
+        except Failure as error:
+            if error.rc != exit_codes.TRY_AGAIN or time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+    cluster_on_corosync.warn_offline_nodes(session, rollout.off)
+    if differing := rollout.with_different_conf:
+        raise CommandError(f"corosync.conf differs on {', '.join(differing)}: run 'crm corosync push' and 'reload'")
 
 
 def _is_removable_via_cluster(session: ShellSession, name: str) -> bool:

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from crmsh.levels import node_removal
+from ipc import exit_codes
+from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -90,3 +94,10 @@ def test_removed_node_keeps_its_cib_and_key_under_other_names(cib: Path, monkeyp
     assert run(cib, "cluster remove -q -y -c BETA").err == ""
     left = sorted(str(path.relative_to(files)) for path in files.rglob("*") if path.is_file())
     assert left == ["authkeys.removed", "ha.cf.removed", "state/cib.removed/cib.xml"]
+
+
+def test_node_list_change_is_retried_after_a_membership_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    rollout = Mock(off=[], with_different_conf=[])
+    monkeypatch.setattr(node_removal, "Rollout", Mock(side_effect=[Failure(exit_codes.TRY_AGAIN, "new DC"), rollout]))
+    node_removal._remove_from_corosync_conf(Mock(), "beta")  # noqa: SLF001
+    rollout.remove.assert_called_once_with("beta")
