@@ -133,7 +133,7 @@ DAMAGED = [
     (BYTES.replace(b"lsb", b"a & b"), "5:40", ""),
     (BYTES.replace(b"lsb", b"&#1;"), "5:41", "invalid xmlChar value 1"),
     (BYTES.replace(b"<crm_config/>", b"<!-- <crm_config/>"), "10:1", "Comment not terminated"),
-    (resources("<group id='g'>" * 300 + "</group>" * 300).encode(), "5:3567", "Excessive depth"),
+    (resources("<group id='g'>" * 300 + "</group>" * 300).encode(), "5:3567", "nested deeper than"),
     (resources('<primitive id="p" class="lsb" type="' + "x" * 11_000_000 + '"/>').encode(), "5:10003836", "limit"),
     (BYTES.replace(b"<cib ", b'<cib xmlns="urn:x" '), "1:1", "expected <cib>"),
     (BYTES.replace(b' admin_epoch="0" epoch="1" num_updates="0"', b""), "1:1", "'epoch' and 'num_updates' is missing"),
