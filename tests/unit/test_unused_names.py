@@ -13,6 +13,7 @@ SOURCE = [name for name in (*CODE, "schemas", "bench") if name != "tests"]
 FOR_LIBRARIES = {
     "_", "_print_message", "bottom_toolbar", "complete_event", "fullname", "get_code", "lex", "lex_document",
     "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit", "__getattr__", "DOCUMENTATION",
+    "delaybeforesend",
 }  # fmt: skip
 """Names that third-party libraries call or read."""
 FOR_OTHERS = {"INVALID", "padding"}
@@ -25,6 +26,8 @@ def named_in_texts():
     for path in (path for name in SOURCE for path in (ROOT / name).rglob("*") if path.is_file()):
         if path.suffix in (".html", ".js"):
             found.update(re.findall(r"\w+", path.read_text()))
+        elif path.suffix == ".toml":
+            found.update(re.findall(r"\bfamily\.(\w+)", path.read_text()))
         elif path.suffix == ".py":
             tree = ast.parse(path.read_bytes())
             strings = (each.value for each in ast.walk(tree) if isinstance(each, ast.Constant))
