@@ -29,7 +29,7 @@ class AsyncClient:
             connection = await unix_sockets.connect(self._directories.crmd_socket)
         except OSError as error:
             path = self._directories.crmd_socket
-            raise NotConnected(str(DaemonUnreachable(path, error.strerror or str(error)))) from error
+            raise NotConnected(str(DaemonUnreachable(path, error))) from error
         try:
             connection.send(encode(Subscribe(1, self._user)))
             while (payload := await connection.receive()) is not None:

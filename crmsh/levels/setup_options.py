@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
@@ -11,6 +12,7 @@ from crmsh.levels.confirmations import FORCE, can_prompt
 from heartbeat.config.ha_cf_values import BadValue
 from manage.actions.ssh_logins import SshLogins, ssh_logins
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.common.tool_error import format_os_error
 
 Value = TypeVar("Value")
 QUIET = ("-q", "--quiet")
@@ -71,5 +73,10 @@ def applied(session: ShellSession, options: Parsed) -> Iterator[SshLogins]:
     try:
         with ssh_logins(can_prompt=can_prompt(session), use_agent=not options.has("no_agent")) as logins:
             yield logins
+    except PermissionError as error:
+        if os.geteuid() == 0:
+            raise
+        text = f"setting up a node needs root privileges ({format_os_error(error)}): repeat the command with sudo"
+        raise CommandError(text) from None
     finally:
         session.agree, session.force, session.quiet = before

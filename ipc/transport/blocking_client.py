@@ -18,13 +18,14 @@ class Unreachable(ConnectionError):
 class DaemonUnreachable(Unreachable):
     """A local daemon's socket cannot be reached. The message names the socket and suggests a fix."""
 
-    def __init__(self, path: Path, reason: str) -> None:
-        is_starting = path.name != _FIRST_SOCKET and _is_listening(path.with_name(_FIRST_SOCKET))
-        advice = (
-            "the node is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
-            if is_starting
-            else "is it started? ('heartbeat start')"
-        )
+    def __init__(self, path: Path, cause: Exception | str) -> None:
+        reason = getattr(cause, "strerror", None) or str(cause)
+        if isinstance(cause, PermissionError):
+            advice = "run the command as root or as a member of the group haclient"
+        elif path.name != _FIRST_SOCKET and _is_listening(path.with_name(_FIRST_SOCKET)):
+            advice = "the node is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
+        else:
+            advice = "is it started? ('heartbeat start')"
         super().__init__(f"cannot reach the cluster on this node ({path}: {reason}); {advice}")
         self.path = path
 
@@ -103,7 +104,7 @@ class BlockingConnection(FramedSocket):
             connecting.connect(str(path))
         except OSError as error:
             connecting.close()
-            raise DaemonUnreachable(path, error.strerror or str(error)) from error
+            raise DaemonUnreachable(path, error) from error
         super().__init__(connecting)
 
     def unreachable(self, reason: str) -> DaemonUnreachable:
