@@ -99,9 +99,7 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
     elif settled.is_held:
         session.info(f"{where}; the constraint was kept, because the resource would move again without it")
     else:
-        session.info(
-            f"{where} and stays there: the constraint was removed (to keep the constraint of a move or ban, add {KEEP})"
-        )
+        session.info(f"{where} and stays there: the constraint was removed (to keep it, use 'move {KEEP}')")
 
 
 def ban_resource(session: ShellSession, arguments: list[str]) -> None:
