@@ -14,6 +14,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError, read_cib
 from manage.configuration.object_sort_order import as_loaded
+from manage.configuration.properties import mixed_naming_notices
 from manage.configuration.show import in_document_order, select, text_of, xml_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.keywords import is_object_word
@@ -94,6 +95,9 @@ def show(session: ShellSession, arguments: list[str]) -> None:
         session.out(as_json.json_of(chosen, obscure))
         return
     session.out(text_of(copy, chosen, session.style, obscure))
+    if not terms:
+        for notice in mixed_naming_notices(copy):
+            session.warning(notice)
 
 
 def _copy_to_show(session: ShellSession) -> WorkingCopy:

@@ -37,3 +37,13 @@ def naming_notice(copy: WorkingCopy, name: str) -> str:
     if not configured or not older:
         return ""
     return f"{older[0]} is an older name of {option.name}; the cluster uses the value of {configured[0]}"
+
+
+def mixed_naming_notices(copy: WorkingCopy) -> list[str]:
+    """Return notices about older property names in a configuration that has adopted the current names.
+
+    A property is reported if it is also set under its current name, or if `fencing-enabled` is set.
+    """
+    values = configured_properties(copy.root)
+    older = [option for name in values if (option := OPTION_BY_NAME.get(name)) and name != option.name]
+    return [naming_notice(copy, each.name) for each in older if each.name in values or "fencing-enabled" in values]
