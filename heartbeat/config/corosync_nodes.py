@@ -8,6 +8,8 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import BadConf, Section
 
 LINKS_MAX = 8
+ID_MAX = 65535
+"""The highest node ID that knet supports."""
 
 
 class ListedNode(Struct, frozen=True):

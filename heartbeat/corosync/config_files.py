@@ -28,7 +28,7 @@ PROGRAM = Path("/usr/sbin/corosync")
 _TEST_S = 30.0
 _LEAVES_S_MAX = 3600.0
 """How long to wait for a removed node to stop its resources and leave the ring."""
-_LOG_TO_STDERR = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
+LOG_TO_STDERR = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
 """Logging settings that keep `corosync -t` from writing an exit message to Corosync's real log."""
 _POLL_S = 0.2
 _NODES = "nodelist.node."
@@ -62,7 +62,7 @@ def validation_errors(conf: bytes) -> list[str]:
 def _test_run(conf: bytes) -> list[str]:
     """Return the errors that `corosync -t` finds in `conf`, or an empty list if Corosync is not installed."""
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
-        file.write(conf + _LOG_TO_STDERR)
+        file.write(conf + LOG_TO_STDERR)
         file.flush()
         command = [str(PROGRAM), "-t", "-c", file.name]
         try:

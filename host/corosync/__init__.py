@@ -5,5 +5,6 @@
 - `service_control`: starts and stops the daemons
 - `config_change_risks`: checks whether a change is safe
 - `config_rollout`: applies a change to all members without downtime
+- `knet_conversion`, `knet_rollout`: convert a stopped cluster to the knet transport
 - `quorum_device`: sets up a quorum device
 """

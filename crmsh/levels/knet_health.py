@@ -1,0 +1,62 @@
+"""`crm cluster health knet`, which crmsh calls `sles16`: check corosync.conf and convert it to the knet transport."""
+
+from __future__ import annotations
+
+from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.corosync import on_corosync, report_difference
+from crmsh.levels.dispatch import check_skill_level
+from heartbeat.config.corosync_conf import parse
+from heartbeat.config.corosync_nodes import ID_MAX
+from host.corosync import knet_conversion, knet_rollout, link_settings, local_corosync, node_list
+
+_FIX = ("--fix", "-f")
+
+
+def health(session: ShellSession, arguments: list[str]) -> None:
+    """Report the nodes whose corosync.conf does not use knet. With --fix, convert the files."""
+    name, *options = arguments
+    if unknown := [word for word in options if word not in (*_FIX, "--local")]:
+        raise CommandError(f"health {name}: unknown argument '{unknown[0]}': expected --fix or --local")
+    fix = any(word in _FIX for word in options)
+    if fix and "--local" in options:
+        raise CommandError(f"health {name}: converting only one node would split the cluster: omit --local")
+    if name == "sles16":
+        session.info("this command checks only Corosync's transport, not whether SUSE supports the cluster")
+    on_corosync(_convert if fix else _check, _report_native)(session, options)
+
+
+def _report_native(session: ShellSession, options: list[str]) -> None:
+    session.out("This cluster does not use Corosync, so there is nothing to convert.")
+
+
+def _check(session: ShellSession, options: list[str]) -> None:
+    with local_corosync.conf_errors_as_failure():
+        own = knet_conversion.old_transport(local_corosync.read_root())
+    transports = {"localhost": own} if "--local" in options else knet_rollout.plan().transports
+    for node, transport in transports.items():
+        session.out(f"{node}: corosync.conf uses {transport or 'knet'}")
+    if any(transports.values()):
+        raise CommandError(
+            "Corosync 3 supports encryption and redundant links only with the knet transport",
+            ("  To convert corosync.conf, stop the cluster on all nodes and run 'crm cluster health knet --fix'.",),
+        )
+
+
+def _convert(session: ShellSession, options: list[str]) -> None:
+    check_skill_level(session, "corosync", "set")
+    conversion = knet_rollout.plan()
+    if not conversion.pending:
+        session.out("corosync.conf already uses knet on all nodes.")
+        return
+    with local_corosync.conf_errors_as_failure():
+        root = parse(conversion.after)
+        ports = sorted({node_list.port_of(root, link) for link in link_settings.read_links(root)})
+    if session.dry_run:
+        report_difference(session, conversion.before, conversion.after)
+    else:
+        knet_rollout.install(conversion)
+        backup = f"{local_corosync.conf_path()}{knet_rollout.BACKUP_SUFFIX}"
+        session.out(f"Converted corosync.conf to knet on {', '.join(conversion.pending)}. The backup is {backup}.")
+    for node in conversion.renumbered:
+        session.warning(f"the new ID of {node.name} is {node.id}, because knet needs IDs from 1 to {ID_MAX}")
+    session.info(f"before you start the cluster, allow these UDP ports between the nodes: {', '.join(map(str, ports))}")
