@@ -93,6 +93,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
     ("cluster fence-setup", fencing_wizard.DeviceTests, "with an agent"),
     ("cluster fence-test", FencingTest, ""),
     ("cluster health", cluster_health.ClusterHealth, ""),
+    ("cluster health", Diff, "`knet --fix` with `--dry-run`"),
     ("cluster info", cluster_info.MachineSetup, ""),
     ("cluster init, cluster join, cluster remove", unattended_setup.SetupResult, ""),
     ("cluster init", unattended_setup.JoinCommand, "if it invites a node"),

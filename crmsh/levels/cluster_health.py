@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -10,9 +11,15 @@ from crmsh.invocation.json_output import json_text
 from crmsh.levels import sbd_health
 from crmsh.levels.command_framework import CommandError, ShellSession
 from host.health.runner import examine
+from ipc.lazy_import import on_demand
 from manage.status.health_check_results import CheckResult, check_results
 from manage.status.health_finding import WELL, WRONG, Finding
 from pengine.explain.availability_types import Service
+
+if TYPE_CHECKING:
+    from crmsh.levels import knet_health
+else:
+    knet_health = on_demand("crmsh.levels.knet_health")
 
 _QUIET = ("--quiet", "-q")
 
@@ -31,6 +38,9 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     """Report current problems and risks, each with its remedy."""
     if arguments[:1] == ["sbd"]:
         sbd_health.health(session, arguments[1:])
+        return
+    if arguments[:1] in (["knet"], ["sles16"]):
+        knet_health.health(session, arguments)
         return
     if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
         raise CommandError(f"health: unknown argument '{unknown[0]}': expected --quiet or --json")

@@ -18,7 +18,7 @@ from heartbeat.config.corosync_conf import (
     without_section,
     without_value,
 )
-from heartbeat.config.corosync_nodes import ListedNode, number
+from heartbeat.config.corosync_nodes import ID_MAX, ListedNode, number
 from heartbeat.config.corosync_nodes import listed as listed
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
@@ -29,8 +29,6 @@ PORT_DEFAULT = 5405
 """The default UDP port of link 0. Each further link uses the next port."""
 KEY_BYTES = 256
 TRANSPORTS = ("knet", "udpu", "udp")
-_ID_MAX = 65535
-"""The highest node ID that knet supports."""
 _NEW = """\
 # Written by '{writer}'. This file must be the same on all nodes. To change it, see 'crm help corosync'.
 totem {{
@@ -104,7 +102,7 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
         raise BadConf(f"the cluster has {len(nodes[0].addresses)} links, and a new node needs an address on each")
     ids = {0, *(node.id for node in nodes)}
     identity = max(ids) + 1 if wanted_id in ids else wanted_id
-    if identity > _ID_MAX:  # Older Corosync versions derived the IDs from addresses.
+    if identity > ID_MAX:  # Older Corosync versions derived the IDs from addresses.
         identity = min(set(range(1, len(nodes) + 2)) - ids)
     values = ({"name": name} if name else {}) | {"nodeid": str(identity)}
     values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}

@@ -7,6 +7,7 @@ import pytest
 
 from crmsh.levels import knet_health
 from crmsh.levels.command_framework import ShellSession
+from crmsh.levels.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from heartbeat.config.corosync_conf import parse
 from heartbeat.corosync import config_files
@@ -103,6 +104,12 @@ def test_multicast_rings_become_encrypted_links_and_backups_are_kept(files):
         assert path.read_text().startswith("# Rack 4\n")
         assert (path.with_suffix(".conf.bak").read_text(), path.stat().st_mode & 0o777) == (before, 0o640)
     assert files[0].with_suffix(".conf.bak.~1~").read_text() == "earlier"
+
+
+@pytest.mark.parametrize("name", ["knet", "sles16"])
+def test_both_command_names_convert(files, name):
+    assert run_line(ShellSession(LiveBackend(), path=[LEVEL]), f"cluster health {name} --fix")
+    assert "transport: knet" in files[1].read_text()
 
 
 def test_a_unicast_node_list_gets_names_and_stays_unencrypted(files):
