@@ -128,7 +128,9 @@ def test_loopback_console_shows_the_history_of_both_nodes(tmp_path: Path) -> Non
         get = ["curl", "-sSkL", "--noproxy", "*", "-b", jar, "-c", jar]
         subprocess.run([*get, address], capture_output=True, check=True)
         page, deadline = "", time.monotonic() + 60
-        while not re.search("Cluster members: .* and ", page) and time.monotonic() < deadline:
+        while (
+            "no response" in page or not re.search("Cluster members: .* and ", page)
+        ) and time.monotonic() < deadline:
             page = subprocess.check_output([*get, f"{address.partition('/enter')[0]}/history"], text=True)
         for name in NODES:
             assert re.search(f"History from {name} before .* is missing: the log has no earlier entries", page), page
