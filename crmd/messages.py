@@ -156,6 +156,8 @@ class Fence(msgspec.Struct, frozen=True, tag=True):
     target: str
     action: Literal["off", "on", "reboot"]
     timeout_ms: int = 60_000
+    skip_delays: bool = False
+    """Whether to ignore the devices' fencing delays. Older releases still apply them."""
 
 
 class ConfirmFenced(msgspec.Struct, frozen=True, tag=True):
@@ -241,6 +243,8 @@ class AskOutline(msgspec.Struct, frozen=True, tag=True):
     id: int
     known: str = ""
     """The `stamp` of the last answer."""
+    with_resources: bool = False
+    """Whether to include the configured resources, constraints and tags."""
 
 
 class RunCommand(msgspec.Struct, frozen=True, tag=True):
@@ -453,6 +457,8 @@ class Failed(msgspec.Struct, frozen=True, tag=True):
     rc: int
     text: str
     details: tuple[str, ...] = ()
+    cause: str = ""
+    """Why a `Fence` failed (`FencingDone.cause`). `rc` cannot express this, because clients take 105 for a lost DC."""
 
 
 class PrivateValues(msgspec.Struct, frozen=True, tag=True):
@@ -604,6 +610,8 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
     """The latest service states (`pengine.explain.availability_types.Service`), encoded as MessagePack."""
     state: str = ""
     """The CIB version from which `services` was computed."""
+    with_resources: bool = False
+    """Whether `xml` has the whole configuration. Older controllers ignore `AskOutline.with_resources`."""
 
 
 class Output(msgspec.Struct, frozen=True, tag=True):

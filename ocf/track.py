@@ -5,6 +5,7 @@ on the attribute.
 """
 
 import contextlib
+import errno
 import fcntl
 import grp
 import os
@@ -22,14 +23,16 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import iproute
 from ocf.lib.cluster_tools import call_tool
-from ocf.lib.program_output import read_until_exit
+from ocf.lib.program_output import discard_later_output, read_until_exit, start_detached
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.state_file import read_state, write_state
 
 _TOOL = "attrd_updater"
 _KINDS = ("script", "interface", "process", "file")
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
+_NODE_CONTROLS = ("standby", "maintenance", "terminate", "shutdown")
 _REFRESH_S = 60
 """The interval for rewriting an unchanged attribute, in case it was deleted. Writing costs far more than a check."""
 _SCRIPT_USER = "keepalived_script"
@@ -65,15 +68,27 @@ def _script(call: Call) -> str:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             return f"timed out after {call.number('timeout')} s"
+        finally:
+            discard_later_output(process)
     return f"exit code {process.returncode} {' '.join(said.split())}".strip() if process.returncode else ""
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
+    words = shlex.split(call.text("script"))
+    try:
+        return _spawn(call, words)
+    except OSError as error:
+        if error.errno != errno.ENOEXEC:
+            raise
+    return _spawn(call, ["/bin/sh", "-c", shlex.join(words)])  # a script without `#!`
+
+
+def _spawn(call: Call, words: list[str]) -> "subprocess.Popen[bytes]":
     user = pwd.getpwnam(call.text("user")) if call.text("user") else _default_user()
     group = grp.getgrnam(call.text("group")).gr_gid if call.text("group") else user.pw_gid
     other = user.pw_uid != os.geteuid() or bool(call.text("group"))
     return subprocess.Popen(
-        shlex.split(call.text("script")),
+        words,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -99,7 +114,13 @@ def _interface(call: Call) -> str:
             answer = fcntl.ioctl(asking, _SIOCGIFFLAGS, struct.pack("16s24x", call.text("interface").encode()))
         except OSError:
             return "there is no such interface"
-    return "" if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING == _UP_AND_RUNNING else "the link is down"
+    if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING != _UP_AND_RUNNING:
+        return "the link is down"
+    if not (version := call.text("ip_version")):
+        return ""
+    listing = iproute.ip(f"-{version}", "-oneline", "address", "show", "dev", call.text("interface")).stdout
+    own = set(re.findall(r" inet6? ([^\s/]+)", listing)) - set(call.text("virtual_ips").split())
+    return "" if own else f"the interface has no IPv{version} address of its own"
 
 
 def _process(call: Call) -> str:
@@ -163,12 +184,21 @@ def _publish(call: Call, memory: _CheckState) -> Exit:
 
     A failed update is retried by the next monitor.
     """
+    _save(call, memory)
     if memory.told_at < 0 or time.monotonic() - memory.told_at > _REFRESH_S:
+        for program in call.text("on_update").split():
+            start_detached(program)
         if wrong := call_tool(_TOOL, "--name", call.text("name"), f"--update={memory.value}"):
             sys.stderr.write(f"{wrong}\n")
-        memory = replace(memory, told_at=-1 if wrong else time.monotonic())
-    write_state(_state(call), f"{memory.value} {memory.against} {memory.told_at}\n")
+        _save(call, replace(memory, told_at=-1 if wrong else time.monotonic()))
     return Exit.OK
+
+
+def _save(call: Call, memory: _CheckState) -> None:
+    """Replace the state file atomically. The notify programs of keepalived imports read its first word."""
+    draft = _state(call).with_suffix(".new")
+    write_state(draft, f"{memory.value} {memory.against} {memory.told_at}\n")
+    draft.replace(_state(call))
 
 
 def _state(call: Call) -> Path:
@@ -196,10 +226,19 @@ def _validate(call: Call) -> None:
     for name in ("rise", "fall", "timeout"):
         if call.number(name) < 1:
             fail(Exit.NOT_CONFIGURED, f"parameter {name}: {call.text(name)!r} is less than 1")
+    if call.text("ip_version") not in ("", "4", "6"):
+        fail(Exit.NOT_CONFIGURED, f"parameter ip_version: {call.text('ip_version')!r} is neither 4 nor 6")
     if call.text("param_match") not in _MATCHES:
         fail(
             Exit.NOT_CONFIGURED, f"parameter param_match: {call.text('param_match')!r} is not exact, partial or initial"
         )
+
+
+def _validate_all(call: Call) -> Exit:
+    """Reject reserved attribute names. A start accepts them, so that an upgrade does not stop existing resources."""
+    if call.text("name") in _NODE_CONTROLS:
+        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} controls the whole node. Choose another name")
+    return Exit.OK
 
 
 def _start(call: Call) -> Exit:
@@ -255,6 +294,12 @@ AGENT = Agent(
         Parameter("group", "Script group", "The group to run the script as. Defaults to the user's primary group."),
         Parameter(
             "interface", "Network interface", "The interface to check. It is healthy if it is up and has a carrier."
+        ),
+        Parameter("ip_version", "Required address", "Set to 4 or 6 to also require such an address on the interface."),
+        Parameter(
+            "virtual_ips",
+            "Addresses to ignore",
+            "Space-separated addresses, as ip(8) prints them, that do not count for the 'ip_version' parameter.",
         ),
         Parameter(
             "process",
@@ -328,6 +373,12 @@ AGENT = Agent(
             "boolean",
             "false",
         ),
+        Parameter(
+            "on_update",
+            "Programs to notify",
+            "Space-separated paths of programs to start in the background, as root and without arguments. They are\n"
+            "started whenever the result changes, and once a minute.",
+        ),
     ),
     actions=(
         Action("start", 30),
@@ -336,7 +387,7 @@ AGENT = Agent(
         Action("meta-data", 5),
         Action("validate-all", 5),
     ),
-    handlers={"start": _start, "stop": _stop, "monitor": _monitor},
+    handlers={"start": _start, "stop": _stop, "monitor": _monitor, "validate-all": _validate_all},
     validate=_validate,
     tolerant=True,
 )

@@ -7,6 +7,7 @@ entries are preserved.
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator
 
 import msgspec
@@ -75,6 +76,9 @@ PREFERENCES = {
     "obscure-pattern": Preference(
         "core.obscure_pattern", "", (), "patterns of parameter names whose values are masked, such as 'passw* | ip'"
     ),
+    "sanitize-rule": Preference(
+        "report.sanitize_rule", "", (), "patterns of further parameter names that 'crm report' masks"
+    ),
     "add-quotes": Preference(
         "core.add_quotes", "yes", _BOOLEAN, "treat a command-line argument that contains spaces as one word"
     ),
@@ -140,7 +144,10 @@ def distrusted(path: str) -> str:
     place = open_to_others(path)
     if not place:
         return ""
-    return f"{path} is ignored because {place} is world-writable; check its contents, then run: chmod go-w {place}"
+    return (
+        f"{path} is ignored because {place} is world-writable; check its contents, then run: chmod go-w "
+        f"{shlex.quote(str(place))}"
+    )
 
 
 def load() -> tuple[dict[str, str], list[str]]:

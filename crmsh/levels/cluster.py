@@ -19,10 +19,11 @@ from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import with_confirmation_flags
 from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc import entry_points
+from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.actions.edit_configuration import set_property
-from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, put_file, run_on
+from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, run_on
 from manage.cib_backend import BackendError
 from manage.text_diff import differences
 
@@ -34,9 +35,11 @@ if TYPE_CHECKING:
         cluster_drill,
         cluster_engine,
         cluster_fence_test,
+        cluster_geo,
         cluster_health,
         cluster_info,
         cluster_init,
+        cluster_init_options,
         cluster_join,
         cluster_leave,
         cluster_lock,
@@ -51,15 +54,18 @@ if TYPE_CHECKING:
     from crmsh.shell import value_completion
     from host.corosync import local_corosync as corosync_here
     from host.corosync import service_control as corosync_processes
+    from manage.actions import copy_to_nodes
 else:
     cluster_adopt = on_demand("crmsh.levels.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
     cluster_check = on_demand("crmsh.levels.cluster_check")
     cluster_drill = on_demand("crmsh.levels.cluster_drill")
     cluster_engine = on_demand("crmsh.levels.cluster_engine")
+    cluster_geo = on_demand("crmsh.levels.cluster_geo")
     cluster_health = on_demand("crmsh.levels.cluster_health")
     cluster_info = on_demand("crmsh.levels.cluster_info")
     cluster_init = on_demand("crmsh.levels.cluster_init")
+    cluster_init_options = on_demand("crmsh.levels.cluster_init_options")
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
     cluster_lock = on_demand("crmsh.levels.cluster_lock")
@@ -68,6 +74,7 @@ else:
     cluster_rolling_restart = on_demand("crmsh.levels.cluster_rolling_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
+    copy_to_nodes = on_demand("manage.actions.copy_to_nodes")
     corosync_here = on_demand("host.corosync.local_corosync")
     corosync_processes = on_demand("host.corosync.service_control")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
@@ -171,6 +178,8 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
     Corosync is stopped only after Pacekeeper has stopped on all of them, because a node that is still stopping may need
     the other nodes' votes for quorum.
     """
+    if action != "start" and not session.force:
+        cluster_restart.check_corosync_stop(nodes)
     remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:
@@ -179,7 +188,8 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
         _run_on_nodes(session, members, ["heartbeat", "stop"], by_ssh=True)
     for step in ("stop", "start") if action == "restart" else (action,):
         if members:
-            _run_on_nodes(session, members, ["crm", "cluster", step], by_ssh=True)
+            force = ["-F"] if session.force and step == "stop" else []
+            _run_on_nodes(session, members, ["crm", *force, "cluster", step], by_ssh=True)
         elif not nodes:
             _heartbeat(session, step)
             (corosync_processes.stop if step == "stop" else corosync_processes.sync_qdevice)()
@@ -230,7 +240,13 @@ def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
     """
     if arguments != ["--all"]:
         return arguments
-    return known_nodes(session.backend)
+    try:
+        return known_nodes(session.backend)
+    except BackendError:
+        # A stopped node may have no CIB yet.
+        if session.backend.live and cluster_join.has_cluster() and (nodes := node_removal.nodes_of_stack()):
+            return nodes
+        raise
 
 
 def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
@@ -258,15 +274,13 @@ def run_command(session: ShellSession, arguments: list[str]) -> None:
 
 
 def copy_file(session: ShellSession, arguments: list[str]) -> None:
-    """Copy a local file to other nodes."""
+    """Copy a local file or directory to other nodes."""
+    if not arguments[0]:  # An empty path would resolve to the current directory.
+        raise CommandError("copy: the path is empty: expected a file or directory")
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
-    try:
-        content, mode = Path(name).read_bytes(), Path(name).stat().st_mode & 0o777
-    except OSError as error:
-        raise CommandError(f"cannot read {name}: {error.strerror}") from None
     refused = []
-    results = put_file(nodes, name, content, mode, COMMAND_TIMEOUT_S)
+    results = copy_to_nodes.copy_path(nodes, Path(name), COMMAND_TIMEOUT_S)
     session.report(NodeResults(results))
     for ran in results:
         if ran.code:
@@ -284,7 +298,7 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
     name, *named = [word for word in arguments if word != "--checksum"]
     name = str(Path(name).absolute())
     try:
-        ours = Path(name).read_bytes()
+        ours = read_whole(name)
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     nodes = [node for node in _nodes(session, named or ["--all"]) if not is_local_node(node)]
@@ -366,14 +380,14 @@ LEVEL = Level(
     name="cluster",
     summary="set up, start, stop and check the cluster",
     commands=commands(
-        Command("init", _serialized("init", cluster_init.init, "qdevice"),
-                "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [OPTION…]",
-                "create a new cluster on this machine", complete=value_completion.new_cluster,
+        Command("init", cluster_init.init,
+                "init [-y] [-F] [-n NAME] [-i NETWORK]… [-N HOST]… [OPTION…] [STAGE]",
+                "create a new cluster on this machine", complete=cluster_init_options.complete,
                 example="init -y -n shop -i eth0"),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
                 "invite a new node and print its join command", arguments=("--remote|--guest|--valid|--withdraw",),
                 repeat=True, example="add n3"),
-        Command("join", cluster_join.join, "join [-y] [--if-needed] [--standby] {ADDRESS TOKEN|--token-file FILE}",
+        Command("join", cluster_join.join, "join [-y] [OPTION…] {ADDRESS TOKEN|--token-file FILE|-c HOST}",
                 "join this machine to an existing cluster", example='join 10.0.0.1 "$TOKEN"'),
         Command("info", cluster_info.info, "info", "show which cluster this machine belongs to", maximum=0,
                 example="info"),
@@ -419,9 +433,9 @@ LEVEL = Level(
                 "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
         Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,
                 example="check"),
-        Command("health", cluster_health.health, "health [--quiet] [--json]",
-                "report problems and risks, with their remedies", arguments=("--quiet|--json",), repeat=True,
-                example="health --quiet"),
+        Command("health", cluster_health.health, "health [--quiet] [--json] | sbd [--fix] | knet [--local | --fix]",
+                "report problems and risks, with their remedies", arguments=("--quiet|--json|sbd|knet|--fix|--local",),
+                repeat=True, example="health --quiet"),
         Command("drill", cluster_drill.drill,
                 "drill [--pairs] [--json] [--random HOURS] [--move|--stop|--reset] [NODE…]",
                 "predict or test the loss of a node, link or fence device", complete=value_completion.drill,
@@ -432,9 +446,17 @@ LEVEL = Level(
         Command("fence-test", cluster_fence_test.fence_test, "fence-test [--reset NODE]",
                 "test every fence device from every node", maximum=2, arguments=("--reset", "node"), changes=True,
                 example="fence-test"),
+        Command("geo_init", cluster_geo.init, "geo_init -s SITES [-a HOST] [-t TICKETS] [-F]",
+                "make this cluster the first site of a geo cluster", aliases=("geo-init",),
+                example="geo_init -s a=10.1.0.9,b=10.2.0.9 -a 10.3.0.1 -t data"),
+        Command("geo_join", cluster_geo.join, "geo_join -c HOST -s SITES [-F]", "add this cluster to a geo cluster",
+                aliases=("geo-join",), example="geo_join -c n1 -s a=10.1.0.9,b=10.2.0.9"),
+        Command("geo_init_arbitrator", cluster_geo.init_arbitrator, "geo_init_arbitrator -c HOST [-F]",
+                "make this machine a geo cluster's arbitrator", aliases=("geo-init-arbitrator",),
+                example="geo_init_arbitrator -c n1"),
         Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a shell command on all nodes", minimum=1,
                 arguments=("", "node"), repeat=True, example="run 'uptime'"),
-        Command("copy", copy_file, "copy FILE [NODE…]", "copy a file to other nodes", minimum=1,
+        Command("copy", copy_file, "copy PATH [NODE…]", "copy a file or directory to other nodes", minimum=1,
                 arguments=("file", "node"), repeat=True, example="copy /etc/ha.d/ha.cf"),
         Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "compare a file with its copies on other nodes",
                 minimum=1, arguments=("file", "node"), repeat=True, example="diff /etc/ha.d/ha.cf"),

@@ -6,6 +6,7 @@ import hashlib
 import os
 import re
 import secrets
+import shlex
 import socket
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -23,7 +24,9 @@ from host.install.system_files import CONSOLE, CONSOLE_OPTIONS
 from host.install.system_setup import prepare_console
 from host.joining.node_service_control import run_program
 from ipc import exit_codes
+from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
+from ipc.size_limits import SMALL_FILE_BYTES_MAX
 from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, run_on
 from manage.certificates import InvalidCertificate, check_custom_certificate
 from manage.common.atomic_files import write_atomically
@@ -118,7 +121,7 @@ def _create_token(
 ) -> None:
     if user not in users.names():
         text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
-        raise CommandError(text, (f"to create the user, run 'crm cluster remote password {user}'",))
+        raise CommandError(text, (f"to create the user, run 'crm cluster remote password {shlex.quote(user)}'",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, looks_only)
     digest = hashlib.sha256(secret.encode()).hexdigest()
@@ -183,7 +186,7 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
         return
     path = Path(names[0]).expanduser()
     try:
-        pem = path.read_bytes()
+        pem = read_whole(path, SMALL_FILE_BYTES_MAX)
         found = check_custom_certificate(pem, os.uname().nodename)
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from None

@@ -174,6 +174,8 @@ def ready(session: ShellSession, arguments: list[str]) -> None:
 
 def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
     def run(session: ShellSession, arguments: list[str]) -> None:
+        if len(arguments) == 3 and arguments[1] == "set" and arguments[2].find("=") > 0:
+            arguments = [*arguments[:2], *arguments[2].split("=", 1)]
         node, verb, name = arguments[:3]
         scope = "status" if lifetime == "reboot" else "nodes"
         if verb == "show":
@@ -289,6 +291,8 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
         if node_is_online(copy.cib, name) and not is_forced:
             raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
         remove_node_everywhere(session.backend, name, session.force)
+        if session.backend.live and name in copy.member_names() and node_is_online(copy.cib, name):
+            session.info(f"{name} is still running: to stop a node and remove it permanently, use 'crm cluster remove'")
 
 
 def server(session: ShellSession, arguments: list[str]) -> None:

@@ -6,6 +6,7 @@ its MD5 sum. Source: cibsecret(8), tested with Pacemaker 2.1.5.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping
 from hashlib import md5
 from pathlib import Path
@@ -53,12 +54,12 @@ def missing(document: Document, values: Values) -> Iterator[str]:
     """Yield a warning for each secret parameter that has no value on this node."""
     for primitive in document.root.iterfind("configuration/resources//primitive"):
         for pair in primitive.iterfind(f"instance_attributes/nvpair[@value='{MARK}']"):
-            resource, name = primitive.get("id"), pair.get("name")
+            resource, name = primitive.get("id"), pair.get("name", "")
             if f"{resource}/{name}" not in values:
                 yield (
                     f"this node cannot run {resource}, because the secret parameter {name} is missing "
                     f"from {PACEMAKER_SECRETS}. After migrating all nodes, run 'crm resource secret "
-                    f"{resource} set {name}'"
+                    f"{resource} set {shlex.quote(name)}'"
                 )
 
 
@@ -71,7 +72,7 @@ def rollback_objections(values: Values) -> Iterator[Finding]:
             yield Finding(
                 f"Pacemaker cannot read the secret {name}: it must be one line of at most {_BYTES_MAX} "
                 "bytes without trailing spaces",
-                f"change the secret first: run 'crm resource secret {name.replace('/', ' set ')}'",
+                f"change the secret first: run 'crm resource secret {' set '.join(map(shlex.quote, name.split('/')))}'",
             )
 
 

@@ -10,6 +10,7 @@ docs/design/shutdown.md for why this is safe.
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -27,6 +28,7 @@ from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from crmd.remote_access import remote_node_certificates
 from heartbeat.config.cluster_stack import record_engine
+from heartbeat.corosync.library_bindings import CorosyncError, load_all
 from heartbeat.messages import Status
 from host.adoption import (
     cib_secrets,
@@ -122,6 +124,11 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     machine = os.uname().nodename
     sbd, is_marked = pacemaker_control.sbd(), pacemaker_maintenance.are_in(theirs.document)
     yield from objections(theirs.corosync, configuration, machine, sbd, keeps_corosync=theirs.keeps_corosync)
+    if theirs.keeps_corosync:
+        try:
+            load_all()
+        except CorosyncError as error:
+            yield Finding(str(error), f"upgrade Corosync, or repeat the command without {KEEP}")
     if theirs.first not in ("", machine) and is_marked != theirs.keeps_corosync:
         text = f"{theirs.first} was migrated {'with' if is_marked else 'without'} Corosync"
         yield Finding(
@@ -140,10 +147,14 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
                 "use one address family per link in corosync.conf. An IPv4 address must be the first "
                 "address of its network interface",
             )
+    for option in theirs.settings.node_options:
+        if option.error:
+            yield Finding(option.error, "correct or remove this setting, which would keep Pacekeeper from starting")
     if not theirs.key:
         yield Finding(
             f"Corosync has no key file ({theirs.corosync.key_file}), from which the nodes must derive their shared key",
-            f"run 'corosync-keygen -k {theirs.corosync.key_file}' on this node, and copy that file to all other nodes",
+            f"run 'corosync-keygen -k {shlex.quote(str(theirs.corosync.key_file))}' on this node, and "
+            "copy that file to all other nodes",
         )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import stat
 import subprocess
@@ -27,6 +28,7 @@ from host.joining.host_facts import interfaces
 from host.joining.messages import Finding, Interface
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
+from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
@@ -118,7 +120,9 @@ def missing_secrets(document: Document, backup: Backup) -> Iterator[Finding]:
             if value == MARK and f"secrets/{resource.id}/{name}" not in saved:
                 text = f"this node has no value for the secret parameter {name} of {resource.id}"
                 yield Finding(
-                    text, f"run 'crm resource secret {resource.id} set {name}', or create the backup on another node"
+                    text,
+                    f"run 'crm resource secret {resource.id} set {shlex.quote(name)}', or create the "
+                    "backup on another node",
                 )
 
 
@@ -147,8 +151,7 @@ def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
 def read(path: Path) -> Backup:
     """Read and verify a backup file. Raises Failure."""
     try:
-        with path.open("rb") as file:
-            return from_bytes(file.read(BYTES_MAX), str(path))
+        return from_bytes(read_whole(path, BYTES_MAX), str(path))
     except OSError as error:
         raise Failure(exit_codes.NO_INPUT, f"cannot read {path}: {error.strerror}") from None
 
@@ -183,15 +186,16 @@ def _saved(place: Place, top: Path, paths: Iterable[Path]) -> Iterator[SavedFile
 def _packages(paths: list[Path]) -> dict[Path, str]:
     """Map each path that a package owns to the package name. Sources: dpkg-query(1), rpm(8)."""
     # If /lib is a link to /usr/lib, a package may list its file under either path.
-    names = {str(path.parent.resolve() / path.name): path for path in paths} | {str(path): path for path in paths}
+    aliases = [(str(name), path) for path in paths for name in (path.parent.resolve() / path.name, path)]
+    names, owners = dict(aliases), dict[str, str]()
     if names and shutil.which("dpkg-query"):
         lines = (line.partition(": ") for line in _output_lines(["dpkg-query", "--search", "--", *names]))
-        return {names[name]: owner for owner, _, name in lines if name in names and not owner.startswith("diversion")}
-    if names and shutil.which("rpm"):
+        owners = {name: owner for owner, _, name in lines if not owner.startswith("diversion")}
+    elif names and shutil.which("rpm"):
         asked = ["rpm", "--query", "--queryformat", "[%{=NAME}: %{FILENAMES}\n]", "--file", *names]
         lines = (line.partition(": ") for line in _output_lines(asked))
-        return {names[name]: owner for owner, _, name in lines if name in names}
-    return {}
+        owners = {name: owner for owner, _, name in lines}
+    return {path: owners[name] for name, path in aliases if name in owners}
 
 
 def _output_lines(command: list[str]) -> list[str]:

@@ -1,4 +1,4 @@
-"""Creates corosync.conf and edits its node list, without I/O.
+"""Creates the text of corosync.conf and edits its node list.
 
 The functions raise BadConf for invalid input. Sources: corosync.conf(5), votequorum(5).
 """
@@ -18,17 +18,17 @@ from heartbeat.config.corosync_conf import (
     without_section,
     without_value,
 )
-from heartbeat.config.corosync_nodes import ListedNode, number
+from heartbeat.config.corosync_nodes import ID_MAX, ListedNode, number
 from heartbeat.config.corosync_nodes import listed as listed
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
-from heartbeat.ip_addresses import parsed
+from heartbeat.ip_addresses import is_ipv6, parsed
+from ipc.system.linux_distribution import this_family
 
 PORT_DEFAULT = 5405
 """The default UDP port of link 0. Each further link uses the next port."""
 KEY_BYTES = 256
-_ID_MAX = 65535
-"""The highest node ID that knet supports."""
+TRANSPORTS = ("knet", "udpu", "udp")
 _NEW = """\
 # Written by '{writer}'. This file must be the same on all nodes. To change it, see 'crm help corosync'.
 totem {{
@@ -49,7 +49,7 @@ quorum {{
 logging {{
     to_syslog: yes
     to_logfile: yes
-    logfile: /var/log/corosync/corosync.log
+    logfile: {log}
     timestamp: hires
 }}
 
@@ -66,8 +66,18 @@ def port_of(root: Section, link: int) -> int:
 
 def new_conf(cluster: str, node: str, addresses: Sequence[str], writer: str = "crm cluster init") -> str:
     """Return the corosync.conf of a new cluster with one node."""
-    text = with_value(_NEW.format(writer=writer, token=TOKEN_MS_DEFAULT), "totem.cluster_name", ring_name(cluster))
+    text = _NEW.format(writer=writer, token=TOKEN_MS_DEFAULT, log=this_family().corosync_log)
+    text = with_value(text, "totem.cluster_name", ring_name(cluster))
     return with_node(text, node, dict(enumerate(addresses)))
+
+
+def with_transport(text: str, transport: str) -> str:
+    """Return corosync.conf with the given transport. Only knet supports encryption."""
+    if transport != "knet":
+        text = with_value(with_value(text, "totem.crypto_cipher", "none"), "totem.crypto_hash", "none")
+        if any(map(is_ipv6, parse(text).all("nodelist.node.ring0_addr"))):
+            text = with_value(text, "totem.ip_version", "ipv6")
+    return with_value(text, "totem.transport", transport)
 
 
 def ring_name(cluster: str) -> str:
@@ -92,7 +102,7 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
         raise BadConf(f"the cluster has {len(nodes[0].addresses)} links, and a new node needs an address on each")
     ids = {0, *(node.id for node in nodes)}
     identity = max(ids) + 1 if wanted_id in ids else wanted_id
-    if identity > _ID_MAX:  # Older Corosync versions derived the IDs from addresses.
+    if identity > ID_MAX:  # Older Corosync versions derived the IDs from addresses.
         identity = min(set(range(1, len(nodes) + 2)) - ids)
     values = ({"name": name} if name else {}) | {"nodeid": str(identity)}
     values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import socket
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
@@ -25,12 +26,12 @@ from manage.common.tool_error import Failure
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
-def first_files(cluster: str, links: Sequence[Interface], token_s: int) -> list[File]:
+def first_files(cluster: str, links: Sequence[Interface], token_s: int, transport: str) -> list[File]:
     """Return the files for a new Corosync cluster: corosync.conf, the key, and the file that records the
     cluster stack.
     """
     conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
-    return new_files(conf, os.urandom(node_list.KEY_BYTES), token_s)
+    return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), token_s)
 
 
 def new_files(conf: str, key: bytes, token_s: int) -> list[File]:
@@ -71,7 +72,7 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
     if not (key := config_files.key_file(root)).is_relative_to(config_files.DIRECTORY):
         yield Finding(
             f"Corosync's key file {key} is not copied automatically",
-            f"run 'scp -p {key} root@{name}:{key}' on a member",
+            f"run 'scp -p {shlex.quote(str(key))} root@{name}:{shlex.quote(str(key))}' on a member",
             refuses=False,
         )
     if root.below("quorum.device") and not has_device:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import shlex
 import socket
 import struct
 import time
@@ -11,7 +12,7 @@ from collections.abc import Iterator
 from ipaddress import ip_interface
 from pathlib import Path
 
-from heartbeat.ip_addresses import is_link_local
+from heartbeat.ip_addresses import is_link_local, is_loopback
 from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.corosync.local_corosync import real_program
 from host.install.pacemaker_detection import is_pacekeeper_tool
@@ -30,7 +31,7 @@ def this_machine() -> Machine:
     now_ms = time.time_ns() // 1_000_000
     of_corosync = tuple(filter(real_program, ("corosync", "corosync-qdevice")))
     here = (os.uname().nodename, VERSION, now_ms, tuple(interfaces()))
-    return Machine(*here, knows_ipv6=True, knows_remote=True, of_corosync=of_corosync, can_wait=True)
+    return Machine(*here, knows_ipv6=True, knows_remote=True, of_corosync=of_corosync, can_wait=True, knows_sbd=True)
 
 
 def interfaces() -> Iterator[Interface]:
@@ -78,6 +79,12 @@ def addresses_of(name: str) -> tuple[str, ...]:
         return ()
 
 
+def is_this_machine(host: str) -> bool:
+    """Return whether a host name or address refers to this machine."""
+    own = {each.address for each in interfaces()}
+    return host == os.uname().nodename or any(each in own or is_loopback(each) for each in addresses_of(host))
+
+
 def other_software(
     root: Path = Path("/"), *, but_corosync: bool = False, only_running: bool = False
 ) -> Iterator[Finding]:
@@ -110,7 +117,7 @@ def remote_port_conflicts(port: int, root: Path = Path("/")) -> Iterator[Finding
 
 
 def _stop(service: str) -> str:
-    return f"run 'systemctl disable --now {service}', which also stops any resources that it runs here"
+    return f"run 'systemctl disable --now {shlex.quote(service)}', which also stops any resources that it runs here"
 
 
 def _processes(root: Path) -> Iterator[str]:

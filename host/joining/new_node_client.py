@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-import os
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from ipaddress import ip_address
 
 from msgspec import Struct
 
 from crmd.client import ClientError
 from crmd.remote_access.remote_node_certificates import is_remote_machine
-from heartbeat.ip_addresses import is_link_local, without_zone, zone_of
+from heartbeat.ip_addresses import is_ipv6, is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
 from host.corosync import service_control
 from host.install.system_setup import release_unit
-from host.joining import node_service_control, remoted_control
+from host.joining import node_service_control, remoted_control, sbd_join
 from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import ClusterBusy, InviterConnection
 from host.joining.host_facts import addresses_of, this_machine
-from host.joining.interface_matching import interface_for, with_interface_names
+from host.joining.interface_matching import find_interface, interface_for, with_interface_names
 from host.joining.inviting_node_session import MEMBER_S, ends_of
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
 from host.joining.link_check import PathTest, headers_bytes
@@ -42,6 +42,7 @@ from host.joining.token import JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import read_copy
+from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE
 from manage.cib_backend import Backend, BackendError
 from manage.common.tool_error import Failure
 
@@ -57,9 +58,12 @@ class JoinFindings(Struct, frozen=True):
     """The local interface for each link of the cluster."""
 
 
-def examine(host: InviterConnection, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
+def examine(
+    host: InviterConnection, token: JoinToken, tell: Callable[[str], None], networks: Sequence[str] = ()
+) -> JoinFindings:
     """Send the join token to the inviting node, and run the checks that precede a join.
 
+    `networks` selects the local interface for each link. By default, the routing table decides.
     Raises `JoinRefused`, Failure, OSError or ValueError.
     """
     announced = ""
@@ -74,11 +78,33 @@ def examine(host: InviterConnection, token: JoinToken, tell: Callable[[str], Non
             announced = str(holder)
     travelled_ms = round((time.monotonic() - begun) * 1000)
     if welcome.remote is not None:
+        if networks:
+            raise Failure(exit_codes.USAGE, "-i cannot be used for a remote node, which has no cluster links")
         differences = (*about_versions(here, welcome.machine), *about_clocks(here, welcome.machine, travelled_ms))
         return JoinFindings(welcome, (*welcome.findings, *differences), ())
-    interfaces = _interfaces(here, welcome, host.address)
+    interfaces = _selected(here, welcome, networks) if networks else _interfaces(here, welcome, host.address)
     findings = (*welcome.findings, *_about(here, welcome, travelled_ms), *_try_paths(host, here, welcome, interfaces))
     return JoinFindings(welcome, findings, interfaces)
+
+
+def _selected(here: Machine, welcome: Welcome, networks: Sequence[str]) -> tuple[Interface, ...]:
+    """Return the interfaces that the user named, one for each cluster link. Raises Failure."""
+    if len(networks) != len(welcome.links):
+        links = ", ".join(f"{link.address}/{link.prefix}" for link in welcome.links)
+        raise Failure(exit_codes.CONFIG, f"expected one -i for each link of {welcome.machine.name} ({links}), or none")
+    found: list[Interface] = []
+    for word, link in zip(networks, welcome.links, strict=True):
+        kind = is_ipv6(link.address), is_link_local(link.address)
+        usable = [each for each in here.interfaces if (is_ipv6(each.address), is_link_local(each.address)) == kind]
+        # An interface in another network may pass the connection test by way of another link.
+        usable = [each for each in usable if ip_address(link.address) in each.network] or usable
+        if (interface := find_interface(word, usable)) is None:
+            expected = ", ".join(f"{each.device} ({each.address})" for each in usable) or "an address of that family"
+            raise Failure(
+                exit_codes.CONFIG, f"-i '{word}' does not match the link to {link.address}: expected {expected}"
+            )
+        found.append(interface)
+    return tuple(found)
 
 
 def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interface, ...]:
@@ -109,7 +135,10 @@ def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interfac
 def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Finding]:
     yield from about_versions(here, welcome.machine)
     yield from about_clocks(here, welcome.machine, travelled_ms)
-    if welcome.watchdog and not os.path.exists(welcome.watchdog):
+    yield from sbd_join.findings(welcome)
+    if welcome.watchdog and {*welcome.voters} - {here.name} == {welcome.machine.name}:
+        yield Finding(WATCHDOG_NEEDS_THREE, refuses=False)
+    if welcome.watchdog and not sbd_join.can_provide_watchdog(welcome.watchdog, welcome.watchdog_driver):
         text = f"the cluster uses watchdog fencing, but {here.name} has no {welcome.watchdog} and could not be fenced"
         yield Finding(
             text, "load the driver for its hardware watchdog with 'modprobe DRIVER'; see 'crm help manual sbd'"
@@ -154,7 +183,10 @@ def join_as_member(
         # A DC adds all of its voters to the CIB. If this node were elected, it would add itself without standby.
         voters = examined.welcome.voters if standby else ()
         entrance.put([_with_local_interfaces(file, devices) for file in admitted.files], voters)
+        if on_corosync:
+            service_control.make_log_directory()
         tell("starting this node")
+        sbd_join.set_up(examined.welcome)
         node_service_control.start()
         if on_corosync:
             service_control.sync_qdevice()
@@ -181,6 +213,7 @@ def roll_back_join(entrance: JoinFiles) -> None:
         node_service_control.stop()
         if entrance.is_of_corosync:
             service_control.stop()
+        sbd_join.roll_back()
     entrance.roll_back()
     release_unit()
 

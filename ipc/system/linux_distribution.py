@@ -1,4 +1,8 @@
-"""Detect the Linux distribution family from os-release(5), and provide its package names and paths."""
+"""Detect the Linux distribution family from os-release(5), and provide its package names and paths.
+
+This module holds the differences between distributions, as their package specifications state them. Optional features
+of a program are not listed, because they also vary between releases: callers query the installed program.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,15 @@ class Family(NamedTuple):
     installer: str
     settings: str
     """The directory for the environment files of daemons."""
+    corosync_log: str
+    """Corosync's log file, in the directory that its package creates."""
+    init_scripts: tuple[str, ...]
+    """The directories to search for init scripts. New scripts belong in the last one."""
+    packaged_units: tuple[str, ...]
+    """The directories in which packages install systemd units. One may be a link to another."""
+    apache_unit: str = "apache2"
+    has_drbd_9: bool = False
+    """Whether the distribution ships DRBD 9, and omits the fencing handlers of DRBD 8.4."""
 
     def install(self, *needed: str) -> str:
         """Return the shell command that installs the given packages, using this family's names for them."""
@@ -27,24 +40,62 @@ class Family(NamedTuple):
         return others.get(self.name, others.get(self.base, needed))
 
 
-DEBIAN = Family("Debian", "Debian", "apt-get", "/etc/default")
+DEBIAN = Family(
+    "Debian",
+    "Debian",
+    installer="apt-get",
+    settings="/etc/default",
+    corosync_log="/var/log/corosync/corosync.log",
+    init_scripts=("/etc/init.d",),
+    packaged_units=("/lib/systemd/system",),
+)
 UBUNTU = DEBIAN._replace(name="Ubuntu")
-FEDORA = Family("Fedora", "Fedora", "dnf", "/etc/sysconfig")
+FEDORA = Family(
+    "Fedora",
+    "Fedora",
+    installer="dnf",
+    settings="/etc/sysconfig",
+    corosync_log="/var/log/cluster/corosync.log",
+    init_scripts=("/etc/init.d", "/etc/rc.d/init.d"),  # The first is a link from the optional package chkconfig.
+    packaged_units=("/lib/systemd/system", "/usr/lib/systemd/system"),
+    apache_unit="httpd",
+)
 RHEL = FEDORA._replace(name="RHEL")
-SUSE = Family("SUSE", "SUSE", "zypper", "/etc/sysconfig")
+SUSE = Family(
+    "SUSE",
+    "SUSE",
+    installer="zypper",
+    settings="/etc/sysconfig",
+    corosync_log="/var/log/cluster/corosync.log",
+    init_scripts=("/etc/init.d",),
+    packaged_units=FEDORA.packaged_units,
+    has_drbd_9=True,
+)
 FAMILIES = (DEBIAN, UBUNTU, FEDORA, RHEL, SUSE)
+SETTINGS_DIRECTORIES = tuple(dict.fromkeys(each.settings for each in FAMILIES))
+"""The directories for environment files in all families."""
+INIT_DIRECTORIES = tuple(dict.fromkeys(path for each in FAMILIES for path in each.init_scripts))
+"""The directories for init scripts in all families."""
+
+# These locations also vary by release or architecture, so callers use all of them, or the one that exists.
+PACEMAKER_DAEMON_DIRECTORIES = ("/usr/lib/pacemaker", "/usr/libexec/pacemaker")
+STONITH_PLUGIN_DIRECTORIES = ("/usr/lib64/stonith/plugins", "/usr/lib/stonith/plugins")
 
 _ALL_AGENTS = "resource-agents-base resource-agents-extra"
 _ALL_DEVICES = "fence-agents-base fence-agents-extra"
 _PACKAGES = {
     "apache2": {"Fedora": "httpd"},
     "awscli": {"Ubuntu": "", "Fedora": "awscli2", "SUSE": "aws-cli"},  # Ubuntu has a snap
+    "booth": {"Fedora": "booth-arbitrator"},
+    "booth-pacemaker": {"Fedora": "booth-site", "SUSE": "booth"},
+    "dlm-controld": {"Fedora": "dlm", "SUSE": "libdlm"},
     "drbd-utils": {"Fedora": "drbd-utils drbd-pacemaker"},
     "fence-agents-aws": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-azure-arm": {"Debian": "fence-agents python3-azure", "Ubuntu": f"{_ALL_DEVICES} python3-azure"},
     "fence-agents-gce": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-kdump": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-sbd": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
+    "iproute2": {"Fedora": "iproute"},
     "kdump-tools": {"Fedora": "/usr/bin/kdumpctl", "SUSE": "kdump"},  # in kexec-tools on RHEL 9, later kdump-utils
     "nfs-kernel-server": {"Fedora": "nfs-utils"},
     "postgresql": {"Fedora": "postgresql-server", "SUSE": "postgresql-server"},

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from enum import Enum
 from itertools import groupby
 
@@ -54,6 +54,7 @@ class PreviewNote(Struct, frozen=True):
     verdict: Verdict
     place: Place | None
     text: str
+    """Any lines after the first are commands, which are printed without wrapping."""
 
 
 class NodeFile(Struct, frozen=True):
@@ -70,6 +71,37 @@ class Requirement(Struct, frozen=True):
     node: str
     test: str
     otherwise: str
+    is_advisory: bool = False
+    """Whether a failure causes only a warning."""
+
+
+class ActivityTests(Struct, frozen=True):
+    """Read-only shell commands that show whether the previous cluster software has a service on a node."""
+
+    is_active: str
+    was_active: str
+    """Succeeds if the last state in the node's log is the active one."""
+    has_log: str
+    """Succeeds if the node's log has any state of the service."""
+
+
+class MigratedService(Struct, frozen=True):
+    """An imported group that should start on the node where it was active."""
+
+    group: str
+    place: Place
+    tests: Mapping[str, ActivityTests | None]
+    """The nodes that can run the group, each with its tests if the node can be queried."""
+    is_sticky: bool
+    """Whether the active node depends on earlier failovers, so that the configuration does not determine it."""
+    files: tuple[NodeFile, ...] = ()
+    """The files to write only on the node where the group starts."""
+    last_node: str = ""
+    """The active node according to the imported files."""
+    stable_nodes: tuple[str, ...] | None = None
+    """The nodes from which the group would not fail back at once, or None if that is unknown."""
+    may_promote: bool = False
+    """Whether the group has notify scripts, which may promote a database on the node where it starts."""
 
 
 class Proposal(Struct, frozen=True):
@@ -79,6 +111,7 @@ class Proposal(Struct, frozen=True):
     remarks: tuple[PreviewNote, ...] = ()
     files: tuple[NodeFile, ...] = ()
     requirements: tuple[Requirement, ...] = ()
+    services: tuple[MigratedService, ...] = ()
 
 
 class NotImported(Failure):
@@ -105,15 +138,16 @@ def format_preview_notes(proposal: Proposal) -> str:
                 places.setdefault(remark.text, {}).update({remark.place: None} if remark.place else {})
         lines += ["", f"{verdict.value}:"] if places else []
         for text, where in places.items():
-            sentence = f"{text} ({_places(where)})" if where else text
+            sentence, *commands = text.split("\n")
             lines += textwrap.wrap(
-                sentence,
+                f"{sentence} ({_places(where)})" if where else sentence,
                 _WIDTH,
                 initial_indent="  - ",
                 subsequent_indent="    ",
                 break_long_words=False,
                 break_on_hyphens=False,
             )
+            lines += [f"      {command}" for command in commands]
     return "".join(f"# {line}".rstrip() + "\n" for line in lines)
 
 

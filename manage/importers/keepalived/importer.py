@@ -5,19 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from cib.configuration import cluster_options, resources
 from manage.common.text_files import is_xml
 from manage.configuration.virtual_ip_check import virtual_ips
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.keepalived import notify_scripts
 from manage.importers.keepalived.files_per_node import settings_by_node
-from manage.importers.keepalived.placement import Placement
+from manage.importers.keepalived.master_detection import activity_tests
+from manage.importers.keepalived.placement import Placement, is_sticky
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed
 from manage.importers.keepalived.resources import members
 from manage.importers.keepalived.unsupported_keywords import NO_VRRP
 from manage.importers.keepalived.virtual_servers import VirtualServers
 from manage.importers.keepalived.vrrp_groups import Service, services
-from manage.importers.proposal import NotImported, Place, PreviewNote, Proposal, Source, Verdict
+from manage.importers.proposal import MigratedService, NotImported, Place, PreviewNote, Proposal, Source, Verdict
 
 _TYPICAL = re.compile(
     rb"\b(vrrp_(instance|script|sync_group)|virtual_server|global_defs)\b|(?m:^[ \t]*include[rmwba]?[ \t])"
@@ -36,6 +39,8 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     found = services(machines, remarks)
     _refuse_known_addresses(found, copy)
     objects = ResourceBuilder(copy, remarks)
+    for service in found:
+        service.group_id = objects.new_id(service.name, may_be_taken=not service.addresses)
     placement = Placement(found, objects)
     servers = VirtualServers(machines, found, objects)
     for service in found:
@@ -55,15 +60,29 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
             node, "! systemctl --quiet is-enabled keepalived || ! test -s /etc/keepalived/keepalived.conf", text
         )
     _handle_fencing_and_quorum(copy, objects)
-    return objects.proposal()
+    return replace(objects.proposal(), services=tuple(map(_migrated, found)))
+
+
+def _migrated(service: Service) -> MigratedService:
+    router = max(service.routers, key=lambda router: any(each.addresses for each in router.values()))
+    tests = {node: activity_tests(instance) for node, instance in router.items()}
+    files = (notify_scripts.starting_state(service),) if service.notify_program else ()
+    return MigratedService(
+        service.group_id,
+        service.first.place,
+        tests,
+        is_sticky(service),
+        files,
+        may_promote=bool(service.notify_program),
+    )
 
 
 def _add(service: Service, placement: Placement, servers: VirtualServers, objects: ResourceBuilder) -> None:
-    group = objects.new_id(service.name, may_be_taken=not service.addresses)
+    group = service.group_id
     parts = members(service, objects)
-    if notify_scripts.is_wanted(service) or not parts:
+    if service.notify_program or not parts:
         parts.append(notify_scripts.marker(service, group, objects))
-    if notify_scripts.is_wanted(service):
+    if service.notify_program:
         notify_scripts.alert(service, group, parts, placement, objects)
     parts += servers.member(service, group)
     stickiness = placement.stickiness(service, len(parts))
@@ -105,9 +124,10 @@ def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None
 
 def _handle_fencing_and_quorum(copy: WorkingCopy, objects: ResourceBuilder) -> None:
     options, there = cluster_options(copy.document), resources(copy.document)
+    unfenced = Verdict.DIFFERS if len(copy.member_names()) > 2 else Verdict.SAME
     if not options.stonith_enabled:
         text = "fencing is disabled, so a virtual IP can be active on both sides of a network partition (split brain)"
-        objects.note(Verdict.SAME, None, text)
+        objects.note(unfenced, None, text)
     elif options.watchdog_timeout_ms or any(each.standard == "stonith" for each in there):
         objects.note(
             Verdict.DIFFERS,
@@ -125,7 +145,7 @@ def _handle_fencing_and_quorum(copy: WorkingCopy, objects: ResourceBuilder) -> N
             "therefore be active on both sides of a network partition (split brain). Before you add "
             "shared disks or databases, run 'crm cluster fence-setup'"
         )
-        objects.note(Verdict.SAME, None, text)
+        objects.note(unfenced, None, text)
     if len(copy.member_names()) > 2:
         text = (
             "services run only while a majority of the nodes is up. To let a single node continue, at the "

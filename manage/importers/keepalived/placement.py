@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
@@ -16,7 +15,7 @@ from msgspec.structs import replace
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed, operations
 from manage.importers.keepalived.resources import own_interfaces, require_interface
 from manage.importers.keepalived.script_checks import CHECK_SCRIPT_ADVICE, require_script
-from manage.importers.keepalived.settings import OWNER, Check, Tracked, link_of
+from manage.importers.keepalived.settings import OWNER, Check, Instance, Tracked, link_of
 from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import NotImported, Verdict
 from manage.language.word_splitting import quote
@@ -29,7 +28,7 @@ _STAYS_MAX = 400_000
 _MEMBERS_MAX = 2000
 
 _Key = tuple[str, str, int]
-"""Identifies a check by its type, its name and the multiplier for a tracked file's value."""
+"""Identifies a check by its type, its name, and a file's multiplier or the IP version that an interface needs."""
 
 
 class Placement:
@@ -41,7 +40,8 @@ class Placement:
     def __init__(self, services: Sequence[Service], objects: ResourceBuilder) -> None:
         self._objects = objects
         self._scale = SCALE if all(len(each.addresses) < SCALE // 2 for each in services) else SCALE * 10
-        self._shares_ties = sum(any(_ranks(each).values()) for each in services) > 1
+        tied = [each for each in services if any(_ranks(each).values())]
+        self._breaks_ties = len(tied) > 1 or any(one.is_master for each in tied for one in each.routers[0].values())
         """Whether to add tie-breakers.
 
         VRRP elects one node for all services, as routers need; the scheduler would not.
@@ -54,11 +54,21 @@ class Placement:
             for name, parameters in own_interfaces(one).items()
         }
         """The owning instance and base interface of each VMAC interface, by node and interface name."""
+        self._virtual_ips: dict[_Key, dict[str, None]] = {}
+        """The virtual IPs that each check of an interface's own address must ignore."""
+        for one in (one for each in services for router in each.routers for one in router.values()):
+            for address in one.addresses:
+                key = ("interface", address.options.get("dev", one.interface), 6 if address.is_ipv6 else 4)
+                self._virtual_ips.setdefault(key, {})[address.ip] = None
+        self._notified: dict[_Key, dict[str, None]] = {}
+        """The notify programs whose state depends on each check."""
         checks: dict[_Key, dict[str, Check]] = {}
         for service in services:
             for node in service.nodes:
                 for key, tracked in self._tracked(service, node):
                     checks.setdefault(key, {})[node] = tracked.check
+                    if service.notify_program and _can_fault(tracked):
+                        self._notified.setdefault(key, {})[service.notify_program] = None
                 if delay_s := _delay_s(service):
                     checks.setdefault(("delay", str(delay_s), 1), {})[node] = _delay(service, delay_s)
         self._attributes: dict[_Key, str] = {}
@@ -78,8 +88,15 @@ class Placement:
         If several VRRP instances of a sync group track the same check, the first weight is used. A check that is
         mandatory for any instance is mandatory for the service.
         """
+        found = self._tracked_by(service.instances_on(node), node)
+        if service.notify_program and not any(_can_fault(each) for _, each in found):
+            # The notify program needs a running check to distinguish BACKUP from STOP.
+            found.append((("interface", "lo", 1), link_of(service.first.place, "lo")))
+        return found
+
+    def _tracked_by(self, instances: Sequence[Instance], node: str) -> list[tuple[_Key, Tracked]]:
         found: dict[tuple[_Key, bool], Tracked] = {}
-        for instance in service.instances_on(node):
+        for instance in instances:
             for each in instance.tracked:
                 check = each.check
                 if check.kind == "interface" and (node, check.name) in self._made:
@@ -91,26 +108,29 @@ class Placement:
                     check = link_of(check.place, below).check
                 weight = 1 if each.weight is None else each.weight
                 factor = weight * self._scale * (-1 if each.reverse else 1) if check.kind == "file" and weight else 1
-                key = (check.kind, check.name, factor)
+                key = (check.kind, check.name, int(check.parameters.get("ip_version", factor)))
                 found.setdefault((key, bool(weight)), replace(each, check=check, weight=weight))
-        return [(key, each) for (key, _), each in found.items()]
+        # A check of an interface's address includes its link.
+        implied = {(kind, name, 1) for (kind, name, version), _ in found if kind == "interface" and version != 1}
+        return [(key, each) for (key, _), each in found.items() if key not in implied or each.weight or each.reverse]
 
     def _track(self, key: _Key, by_node: dict[str, Check]) -> None:
         objects, (kind, name, factor) = self._objects, key
         wanted = {"interface": f"link-{name}", "delay": f"up-for-{name}s"}.get(kind, name)
-        attribute = self._attributes[key] = objects.free_id(f"track-{wanted}").removeprefix("track-")
-        more = {"multiplier": str(factor)} if factor != 1 else {}
+        attribute = self._attributes[key] = objects.attribute(wanted)
+        more = {"multiplier": str(factor)} if kind == "file" and factor != 1 else {}
+        more |= {"virtual_ips": " ".join(self._virtual_ips[key])} if key in self._virtual_ips else {}
+        more |= {"on_update": " ".join(self._notified[key])} if key in self._notified else {}
         parameters = {node: {"name": attribute, **check.parameters, **more} for node, check in by_node.items()}
         timeout_s = max(30, *(int(each.get("timeout", 0)) + 20 for each in parameters.values()))
         interval_s = min(check.interval_s for check in by_node.values())
         primitive = objects.primitive(f"track-{attribute}", "track", parameters, operations(interval_s, timeout_s))
         self._clones[key] = objects.clone(primitive, list(by_node))
         for node, check in by_node.items():
-            if kind == "script":
-                words, user = shlex.split(check.parameters["script"]), check.parameters.get("user", "")
-                require_script(node, check.place, words, user, CHECK_SCRIPT_ADVICE, objects)
+            if check.command is not None:
+                require_script(node, check.command, CHECK_SCRIPT_ADVICE, objects)
             elif kind == "interface":
-                require_interface(node, name, objects)
+                require_interface(node, name, objects, check.parameters.get("ip_version", ""))
             elif kind in ("process", "file"):
                 objects.note(Verdict.DIFFERS, check.place, "tracked processes and files are polled once a second")
 
@@ -124,9 +144,23 @@ class Placement:
                 found.append((self._attributes[key], f"-ge {-253 * self._scale}"))
         return found
 
+    def weights(self, instance: Instance, node: str) -> list[tuple[str, str]]:
+        """Return each node attribute that adjusts an instance's priority, with the adjustment in shell arithmetic.
+
+        The variable `value` stands for the attribute's value.
+        """
+        found = []
+        for key, each in self._tracked_by([instance], node):
+            if each.weight and key[0] == "file":
+                found.append((self._attributes[key], f"value / {self._scale}"))
+            elif each.weight:
+                weight = -each.weight if each.reverse else each.weight
+                found.append((self._attributes[key], f"(value == {int(each.weight > 0)}) * {weight}"))
+        return found
+
     def stickiness(self, service: Service, members: int) -> int:
         """Return the stickiness for each member of a service's group. Raises NotImported if the group is too large."""
-        rank = max(_ranks(service).values()) if self._shares_ties else 0
+        rank = max(_ranks(service).values()) if self._breaks_ties else 0
         if members > (most := min(self._scale - 1 - 2 * rank, _MEMBERS_MAX)):
             raise NotImported(
                 (service.first.place, f"{service.name} needs {members} resources, but at most {most} are supported")
@@ -219,7 +253,7 @@ class Placement:
                 where = f"{priority * self._scale}: {quote(node)}"
             objects.lines.append(f"location {name} {group} {where}")
         for node, rank in _ranks(service).items():
-            if rank and self._shares_ties:
+            if rank and self._breaks_ties:
                 objects.lines.append(f"location {objects.new_id(f'{group}-tie-{node}')} {group} {rank}: {quote(node)}")
         _note_priorities(service, priorities, objects)
         return least * self._scale if len(set(priorities.values())) > 1 else 0
@@ -239,7 +273,13 @@ class Placement:
                 )
             else:
                 text = f"{what} adjusts the priority of {service.name} with weight {each.weight}"
-            self._objects.note(Verdict.SAME, each.place, text)
+            if check.kind == "process":
+                self._objects.note(Verdict.DIFFERS, each.place, f"{text}. The process is found by polling")
+            elif each.weight and len(service.routers) > 1:
+                more = "The weight applies to the whole sync group, even if only one instance has it"
+                self._objects.note(Verdict.DIFFERS, each.place, f"{text}. {more}")
+            else:
+                self._objects.note(Verdict.SAME, each.place, text)
             if each.weight and not 1 <= service.instances_on(node)[0].priority + each.weight < OWNER:
                 self._objects.note(
                     Verdict.DIFFERS,
@@ -247,6 +287,11 @@ class Placement:
                     "after the import, the sum of the VRRP priority and the check weights is no longer "
                     "limited to the range 1 to 254",
                 )
+
+
+def _can_fault(tracked: Tracked) -> bool:
+    """Return whether a check can put a VRRP instance into the FAULT state."""
+    return not tracked.weight or tracked.check.kind == "file"
 
 
 def _joined(rules: list[tuple[str, str]]) -> list[tuple[str, str]]:
@@ -266,12 +311,13 @@ def _effective(service: Service, node: str) -> int:
 
 
 def _ranks(service: Service) -> dict[str, int]:
-    """Return a rank for each node that breaks ties in VRRP priority in favour of the node listed first.
+    """Return a rank for each node that breaks ties in VRRP priority, by `state MASTER` and then by node order.
 
     The rank is the number of later nodes with the same priority.
     """
-    priorities = [_effective(service, node) for node in service.nodes]
-    return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(service.nodes)}
+    nodes = sorted(service.nodes, key=lambda node: not service.instances_on(node)[0].is_master)
+    priorities = [_effective(service, node) for node in nodes]
+    return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(nodes)}
 
 
 def _is_owner(service: Service, node: str) -> bool:
@@ -305,6 +351,11 @@ def _stays(service: Service) -> bool:
     return not _preempts(service, _best(service))
 
 
+def is_sticky(service: Service) -> bool:
+    """Return whether a service can remain on more than one node while all nodes are healthy."""
+    return any(_ranks(service).values()) or not all(_preempts(service, node) for node in service.nodes)
+
+
 def _delay_s(service: Service) -> int:
     if _stays(service) or len({service.instances_on(node)[0].priority for node in service.nodes}) == 1:
         return 0
@@ -326,11 +377,12 @@ def _note_priorities(service: Service, priorities: dict[str, int], objects: Reso
             else "fails back when a preferred node returns"
         )
         text = f"{service.name} prefers {', then '.join(f'{node} ({priorities[node]})' for node in order)}, and {back}"
-        objects.note(Verdict.SAME, best.places.get("priority", best.place), text)
+        is_exact = len({_preempts(service, node) for node in service.nodes}) == 1 and not _delay_s(service)
+        objects.note(Verdict.SAME if is_exact else Verdict.DIFFERS, best.places.get("priority", best.place), text)
     elif len(priorities) > 1:
         text = (
-            f"{service.name} has the same priority on {listed(order)}: the scheduler chooses the node, "
-            "whereas VRRP chose the highest IP address"
+            f"{service.name} has the same priority on {listed(order)}: a node with state MASTER is preferred "
+            "at a cold start, and otherwise the scheduler chooses, whereas VRRP chose the highest IP address"
         )
         objects.note(Verdict.DIFFERS, best.places.get("priority", best.place), text)
     if len({_preempts(service, node) for node in service.nodes}) > 1:

@@ -11,7 +11,7 @@ from msgspec import Struct, field
 
 from manage.importers.keepalived import network, unsupported_keywords
 from manage.importers.keepalived.parser import Statement
-from manage.importers.keepalived.script_checks import only_checks_keepalived
+from manage.importers.keepalived.script_checks import Command, only_checks_keepalived
 from manage.importers.proposal import NotImported, Place, PreviewNote, Verdict
 
 OWNER = 255
@@ -47,17 +47,13 @@ _FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
 """Keywords for which keepalived uses the first occurrence in a block. For all others it uses the last."""
 _FIRST_PREFERENCE = 16384
 """The preference that keepalived assigns to the first unnumbered rule of an address family. It then counts down."""
+_LISTEN_S = 4
+"""How long VRRP listens for a MASTER after a link returns. A reconnected node needs this time to rejoin the cluster."""
+_HINTS_MAX = 500
+"""The number of notes after which unknown keywords get no spelling suggestion, which is slow to find."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
 _BASH = re.compile(r"/dev/(tcp|udp)/|&>|>&\s*[^\s\d-]|\|&|\[\[\s|<<<|[<>]\(|\s==\s|(?<!\$)\(\(|\$'|\bsource\s")
 """Bash syntax that Red Hat's sh accepts. In Debian's sh it fails or, with &>, makes every check succeed."""
-
-
-class Command(Struct, frozen=True):
-    """A script with its arguments. `account` is its user and optional group, or empty for keepalived's default."""
-
-    place: Place
-    words: tuple[str, ...]
-    account: tuple[str, ...]
 
 
 class Check(Struct, frozen=True):
@@ -68,6 +64,7 @@ class Check(Struct, frozen=True):
     name: str
     parameters: dict[str, str]
     interval_s: float = 1
+    command: Command | None = None
 
 
 class Tracked(Struct, frozen=True):
@@ -92,6 +89,7 @@ class Instance(Struct):
     router_id: int = 0
     priority: int = 100
     is_master: bool = False
+    is_strict: bool = False
     preempts: bool = True
     preempt_delay_s: float = 0
     vmac: tuple[str, str] | None = None
@@ -107,6 +105,11 @@ class Instance(Struct):
     """The number of other machines in unicast_peer."""
     places: dict[str, Place] = field(default_factory=dict)
     """The file position of each statement, by keyword."""
+
+    @property
+    def ip_version(self) -> int:
+        """The IP version of the VRRP advertisements, which the first address determines."""
+        return 6 if self.addresses and self.addresses[0].is_ipv6 else 4
 
 
 class SyncGroup(Struct):
@@ -192,7 +195,7 @@ class Settings:
             if not is_top and (second := next((word for word in each.written[2:] if word in known), "")):
                 raise each.error(f"'{second}' on a separate line")
             if each.keyword not in known:
-                self.remarks += unsupported_keywords.notes_for(each, known)
+                self.remarks += unsupported_keywords.notes_for(each, known if len(self.remarks) < _HINTS_MAX else ())
             elif (before := found.get(each.keyword)) and (
                 each.keyword in (*_FIRST_COUNTS, *once) or before.words == ["state", "MASTER"]
             ):
@@ -228,7 +231,9 @@ class Settings:
         if not words:
             raise statement.error("a program")
         usual = self._global["script_user"].words[1:3] if "script_user" in self._global else []
-        return Command(statement.place, tuple(words), tuple(account[:2] or usual))
+        return Command(
+            statement.place, tuple(words), tuple(account[:2] or usual), "enable_script_security" in self._global
+        )
 
     def _define_check(self, block: Statement) -> None:
         kind, name = _CHECKS[block.keyword], block.value("a name before the {")
@@ -241,14 +246,16 @@ class Settings:
         if kind not in entries:
             raise block.error(f"a line '{kind} …' in its block")
         interval_s = (entries["interval"].seconds() or 1) if "interval" in entries else 1
+        command = None
         if kind == "script":
-            parameters = self._script_parameters(entries, interval_s)
+            command = self._command(entries["script"], entries["user"].words[1:] if "user" in entries else [])
+            parameters = self._script_parameters(command, entries, interval_s)
         elif kind == "process":
             parameters = _process_parameters(entries)
         else:
             parameters = self._file_parameters(entries)
         usual = Tracked(
-            block.place, Check(block.place, kind, name, parameters, interval_s), None if kind == "file" else 0
+            block.place, Check(block.place, kind, name, parameters, interval_s, command), None if kind == "file" else 0
         )
         found: Tracked | None = _weighted(entries["weight"], 0, usual) if "weight" in entries else usual
         if kind != "file" and only_checks_keepalived(entries[kind].place, parameters[kind]):
@@ -259,11 +266,10 @@ class Settings:
         self._checks[kind, name], self._untracked[kind, name] = found, block.place
         self._numbers[kind, name] = len(self._numbers)
 
-    def _script_parameters(self, entries: dict[str, Statement], interval_s: float) -> dict[str, str]:
+    def _script_parameters(self, command: Command, entries: dict[str, Statement], interval_s: float) -> dict[str, str]:
         script = entries["script"]
         if len(script.written) > 2:
             self._note(Verdict.SAME, script.place, "arguments after an unquoted script path are ignored")
-        command = self._command(script, entries["user"].words[1:] if "user" in entries else [])
         timeout_s = (entries["timeout"].seconds() if "timeout" in entries else 0) or interval_s
         parameters = {"script": shlex.join(command.words), "timeout": str(math.ceil(timeout_s))}
         parameters |= dict(zip(("user", "group"), command.account, strict=False))
@@ -323,9 +329,10 @@ class Settings:
         kept: list[Tracked] = []
         for each in instance.tracked:
             kind = each.check.kind
-            if each.weight == 0 or (kind == "process" and not is_owner):
+            # keepalived logs that it ignores the weight of an interface in a sync group, but still applies it.
+            if each.weight == 0 or (kind in ("process", "interface") and not is_owner):
                 kept.append(each)
-            elif each.weight is None or (kind == "interface" and not is_owner):
+            elif kind == "file" and each.weight in (None, 1):
                 self._note(
                     Verdict.SAME,
                     each.place,
@@ -342,11 +349,10 @@ class Settings:
         wish = entries.get("smtp_alert") or self._global.get("smtp_alert_vrrp") or self._global.get("smtp_alert")
         if wish is not None and wish.flag():
             listed = self._global.get("notification_email")
-            to = " ".join(f"to {word}" for each in (listed.inner if listed else []) for word in each.words)
-            line = (
-                f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {to or 'to ADDRESS'}"
-            )
-            text = f"no email is sent until you configure an alert: run '{line}'"
+            addresses = [word for each in (listed.inner if listed else []) for word in each.words] or ["ADDRESS"]
+            quoted = " ".join(f"to {shlex.quote(each)}" for each in addresses)
+            line = f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {quoted}"
+            text = f"no email is sent until you configure an alert with this command\n{line}"
             self._note(Verdict.TO_DO, wish.place, text)
         return {word: self._command(entries[word], entries[word].words[2:]) for word in _NOTIFY if word in entries}
 
@@ -363,13 +369,12 @@ class Settings:
         instance.places = {word: each.place for word, each in entries.items()}
         if "interface" in entries:
             instance.interface = network.interface(entries["interface"], entries["interface"].value())
-        self._read_election(instance, entries)
-        strict = next((each for each in block.inner if each.keyword == "strict_mode"), self._global.get("vrrp_strict"))
-        if instance.preempt_delay_s and strict is not None and strict.flag():
-            self._note(Verdict.SAME, entries["preempt_delay"].place, "keepalived ignores preempt_delay in strict mode")
-            instance.preempt_delay_s = 0
+        instance.is_strict = (
+            strict := self._setting(block, "strict_mode", "vrrp_strict")
+        ) is not None and strict.flag()
         instance.peers = _peers(block)
         self._read_network(instance, block.inner, entries)
+        self._read_election(instance, block, entries)
         for each in self._tracked(block):
             if (each.check.kind, each.check.name) != ("interface", instance.interface):
                 instance.tracked.append(each)
@@ -390,12 +395,29 @@ class Settings:
         routes = (line.words for each in block.inner if each.keyword == "virtual_routes" for line in each.inner)
         links += [words[words.index("dev") + 1] for words in routes if "dev" in words[:-1] and "no_track" not in words]
         links = [name for name in links if name != instance.interface]
-        links += [instance.interface] if instance.interface and "dont_track_primary" not in entries else []
         instance.tracked += [link_of(instance.places.get("interface", block.place), name) for name in links]
+        if "dont_track_primary" in entries:
+            text = "with dont_track_primary, the virtual IPs also stay on a node whose interface loses its own address"
+            self._note(Verdict.DIFFERS, entries["dont_track_primary"].place, text)
+        elif instance.interface:
+            instance.tracked.append(_own_interface(instance, block))
         instance.notify = self._notify(entries)
         self.instances[name] = instance
 
-    def _read_election(self, instance: Instance, entries: dict[str, Statement]) -> None:
+    def _setting(self, block: Statement, keyword: str, global_keyword: str) -> Statement | None:
+        """Return an instance's last statement with a keyword, or else the default from global_defs."""
+        own = (each for each in reversed(block.inner) if each.keyword == keyword)
+        return next(own, self._global.get(global_keyword))
+
+    def _uses_ah(self, instance: Instance, block: Statement) -> bool:
+        """Return whether AH authentication is in effect. It requires a password, IPv4 and VRRP version 2."""
+        lines = (line for each in block.inner if each.keyword == "authentication" for line in each.block or ())
+        values = {line.keyword: line.words[1:2] for line in lines}
+        version = self._setting(block, "version", "vrrp_version")
+        is_supported = instance.ip_version == 4 and (version is None or version.words[1:2] != ["3"])
+        return is_supported and values.get("auth_type") == ["AH"] and "auth_pass" in values
+
+    def _read_election(self, instance: Instance, block: Statement, entries: dict[str, Statement]) -> None:
         if "state" in entries:
             if entries["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
                 if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(entries["state"].words[1:])):
@@ -407,12 +429,16 @@ class Settings:
         instance.priority = (
             entries["priority"].number(1, OWNER) if "priority" in entries else OWNER if instance.is_master else 100
         )
+        # In strict mode and with AH, keepalived resets the state to BACKUP before it evaluates these keywords.
+        starts_as_master = instance.is_master and not instance.is_strict and not self._uses_ah(instance, block)
         for word in ("nopreempt", "preempt_delay"):
-            if word in entries and (instance.is_master or instance.priority == OWNER):
+            if word in entries and (starts_as_master or instance.priority == OWNER):
                 text = f"keepalived ignores {word} with state MASTER or priority {OWNER}"
                 self._note(Verdict.SAME, entries[word].place, text)
             elif word in entries and word == "nopreempt":
                 instance.preempts = False
+            elif word in entries and instance.is_strict:
+                self._note(Verdict.SAME, entries[word].place, "keepalived ignores preempt_delay in strict mode")
             elif word in entries:
                 instance.preempt_delay_s = entries[word].seconds()
 
@@ -470,7 +496,7 @@ class Settings:
                 raise statement.error("an interface name, a MAC address, or both")
             else:
                 name = network.interface(statement, word)
-        return name, mac
+        return name, virtual_mac(instance) if instance.is_strict else mac
 
     def _define_group(self, block: Statement) -> None:
         name = block.value("a name before the {")
@@ -542,6 +568,19 @@ def virtual_mac(instance: Instance, address: network.Address | None = None) -> s
 def link_of(place: Place, interface: str) -> Tracked:
     """Return a mandatory check of an interface's link state."""
     return Tracked(place, Check(place, "interface", interface, {"interface": interface}))
+
+
+def _own_interface(instance: Instance, block: Statement) -> Tracked:
+    """Return the check of the interface on which an instance sends its advertisements.
+
+    keepalived needs a source address on that interface, unless the file specifies one or keepalived generates one.
+    """
+    link = link_of(instance.places["interface"], instance.interface)
+    link.check.parameters["rise"] = str(_LISTEN_S)
+    has_source = any(each.keyword in ("unicast_src_ip", "mcast_src_ip") for each in block.inner)
+    if not has_source and not (instance.vmac and instance.ip_version == 6):
+        link.check.parameters["ip_version"] = str(instance.ip_version)
+    return link
 
 
 def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from crmsh.levels import node_removal
+from ipc import exit_codes
+from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -18,6 +22,7 @@ HEARTBEAT = '#!/bin/sh\n[ "$NODE" != gamma ] || { echo "vip did not stop" >&2; e
 def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Alpha runs resources, beta and gamma are down."""
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path / "ha.d"))
+    monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path / "ha.d/state"))
     monkeypatch.setenv("LOG", str(tmp_path / "log"))
     for name in ("alpha", "beta", "gamma"):
         (tmp_path / name / "ha.d").mkdir(parents=True)
@@ -78,3 +83,21 @@ def test_nodes_that_could_not_be_updated_are_reported(cib: Path, monkeypatch: py
     ran = run(cib, "cluster remove -y beta")
     assert f"still listed in {root}/ha.d/ha.cf on gamma: remove it from the 'node' and 'ucast' lines there" in ran.err
     assert 'uname="beta"' not in ran.cib
+
+
+def test_removed_node_keeps_its_cib_and_key_under_other_names(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    files = cib.parent / "beta/ha.d"
+    for name in ("authkeys", "state/cib/cib.xml", "state/cib.removed/older"):
+        (files / name).parent.mkdir(parents=True, exist_ok=True)
+        (files / name).touch()
+    other_machines(cib.parent, cib.parent / "ha.d", monkeypatch, programs={"heartbeat": HEARTBEAT})
+    assert run(cib, "cluster remove -q -y -c BETA").err == ""
+    left = sorted(str(path.relative_to(files)) for path in files.rglob("*") if path.is_file())
+    assert left == ["authkeys.removed", "ha.cf.removed", "state/cib.removed/cib.xml"]
+
+
+def test_node_list_change_is_retried_after_a_membership_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    rollout = Mock(off=[], with_different_conf=[])
+    monkeypatch.setattr(node_removal, "Rollout", Mock(side_effect=[Failure(exit_codes.TRY_AGAIN, "new DC"), rollout]))
+    node_removal._remove_from_corosync_conf(Mock(), "beta")  # noqa: SLF001
+    rollout.remove.assert_called_once_with("beta")

@@ -12,6 +12,7 @@ from heartbeat.supervision.events import (
     EndHeartbeat,
     ExecutorReported,
     KillProcess,
+    Panic,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
@@ -89,9 +90,9 @@ class Node:
         return self.give(ChildDetached(process, pid)) + self.give(ProcessExited(process, pid, status))
 
 
-def running() -> Node:
+def running(*, fail_fast: bool = False) -> Node:
     node = Node()
-    node.give(Begin())
+    node.give(Begin(fail_fast))
     node.attach("lrmd")
     node.give(ExecutorReported(EMPTY))
     node.attach("crmd")
@@ -231,6 +232,18 @@ def test_failed_child_start_is_retried_with_backoff() -> None:
     assert attempts == 2
     assert node.give(ProcessExited("crmd", 0, "cannot be started: no such file")) == []
     assert node.wait(1000) == [StartProcess("crmd")]
+
+
+def test_a_starved_child_is_not_restarted_while_it_starts():
+    node = Node()
+    node.give(Begin())
+    node.attach("lrmd")
+    node.run("crmd")
+    node.starved_share = 0.95
+    kill = KillProcess("crmd", node.pids["crmd"])
+
+    assert kill not in node.wait(10 * ATTACH_MS)
+    assert kill in node.wait(20 * ATTACH_MS)
 
 
 def test_a_child_that_does_not_attach_is_killed() -> None:
@@ -463,3 +476,14 @@ def test_without_fencing_a_crmd_crash_during_shutdown_delays_failover_until_drai
     assert node.controller() == "emptying"
     node.give(ExecutorReported(EMPTY))
     assert node.die("lrmd", "exit code 0") == [SayGoodbye("stop")]
+
+
+@pytest.mark.parametrize("process", ["crmd", "lrmd"])
+def test_fail_fast_panics_only_between_start_and_shutdown(process: ProcessName) -> None:
+    assert [type(each) for each in running(fail_fast=True).die(process)] == [Panic]
+
+    starting, stopping = Node(), running(fail_fast=True)
+    starting.give(Begin(fail_fast=True))
+    starting.run(process)
+    stopping.give(StopNodeAsked("test"))
+    assert starting.die(process) == stopping.die(process) == [StartProcess(process)]

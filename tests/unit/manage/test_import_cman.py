@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import re
+import shlex
 from itertools import product
 from xml.sax.saxutils import quoteattr
 
@@ -11,7 +12,7 @@ import pytest
 
 from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
-from manage.configuration.predicted_actions import destinations_of
+from manage.configuration.predicted_actions import destinations_of, steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.apply import apply_proposal
 from manage.importers.format_detection import propose
@@ -198,6 +199,145 @@ def test_exclusive_dependent_and_disabled_services(playing):
     started = {line.split()[1]: line.split()[3] for line in done}
     assert started.keys() == {"script-a", "script-b"}
     assert started["script-a"] != started["script-b"]
+
+
+def ranked_services(orders, exclusive, flags):
+    """Return an `<rm>` body in which each service has its own ordered domain and two resources."""
+    domains = (
+        domain(f'ordered="1" {flags[name]}', **{node: at for at, node in enumerate(order, 1)}).replace(
+            '"D"', f'"{name}"'
+        )
+        for name, order in orders.items()
+    )
+    services = (
+        service(script(name) + script(f"{name}2"), f'domain="{name}" exclusive="{int(name in exclusive)}"', name)
+        for name in orders
+    )
+    return "".join([*domains, *services])
+
+
+def test_exclusive_service_gets_a_node_at_a_cold_start(playing):
+    services = service(script("a"), name="a") + service(script("b"), name="b") + service(script("db"), 'exclusive="1"')
+    (done,) = playing(conf(services), "-d n3")
+    assert sorted(done) == ["Start script-a ( n2 )", "Start script-b ( n2 )", "Start script-db ( n1 )"]
+
+
+def rgmanager_placement(places, online, orders, exclusive, flags):
+    """Return where the services run once each has taken its best node that exclusivity allows."""
+    places = {name: node for name, node in places.items() if node in online}
+    before = None
+    while places != before:
+        before = dict(places)
+        for name in sorted(orders, key=lambda name: name not in exclusive):
+            taken = {
+                node
+                for other, node in (*before.items(), *places.items())
+                if other != name and {name, other} & exclusive
+            }
+            free = [node for node in orders[name] if node in online - taken]
+            if free and not (name in places and "nofailback" in flags[name]):
+                places[name] = free[0]
+    return places
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+def test_exclusive_services_follow_rgmanager_through_node_losses(tmp_path, capsys, monkeypatch, seed):
+    chance, nodes = random.Random(seed), (*NODES, "n4")
+    orders = {name: chance.sample(nodes, chance.choice((1, 2, 4, 4))) for name in "abcd"}
+    flags = {
+        name: 'restricted="1" ' * (len(order) < 4) + chance.choice(("", 'nofailback="1"'))
+        for name, order in orders.items()
+    }
+    rules = orders, set(chance.sample("abcd", chance.randint(1, 3))), flags
+    lab = new_lab(tmp_path, capsys, monkeypatch)
+    lab.path.write_text(to_line(Imported(conf(ranked_services(*rules), nodes=nodes), cib(nodes)).copy.cib))
+    online, expected, graph = set(nodes), {}, tmp_path / "graph"
+    for node in chance.choices(nodes, k=8):
+        online ^= {node}
+        assert not run(lab.path, f"node {'online' if node in online else 'standby'} {node}", force=True).failed
+        for _ in range(10):
+            assert lab.run("-S", "-O", str(lab.path), "-G", str(graph)).code == 0
+            if "recheck-by" not in graph.read_text():
+                break
+        expected = rgmanager_placement(expected, online, *rules)
+        assert not steps_of(lab.path.read_bytes())
+        assert {name: at for name in orders for at in destinations_of(lab.path.read_bytes(), name)} == expected
+
+
+def clustat(**states):
+    """Return the output of `clustat -x`. Each value is a state, followed by the owner if there is one."""
+    groups = (
+        '<group name="service:{}" state_str="{}" owner="{}"/>'.format(name, *state.split(), "none")
+        for name, state in states.items()
+    )
+    return f'<clustat version="4.1.1"><cluster name="c"/><groups>\n{"".join(groups)}</groups></clustat>'
+
+
+def import_with_state(tmp_path, rm, state, members=NODES):
+    """Import cluster.conf with clustat's output. Return the result and the unwrapped preview."""
+    for name, text in {"cib.xml": cib(members), "conf": conf(rm), "state": state}.items():
+        (tmp_path / name).write_text(text)
+    ran = run(tmp_path / "cib.xml", f"configure import {tmp_path}/state {tmp_path}/conf", force=True)
+    return ran, ran.out.replace("\n#     ", " ")
+
+
+def test_services_keep_their_node_and_state(tmp_path):
+    options = {"a": 'domain="D"', "b": 'autostart="0"', "c": "", "d": 'depend="service:c"'}
+    rm = domain('ordered="1" nofailback="1"', n1=1, n3=2) + "".join(
+        service(script(n), o, n) for n, o in options.items()
+    )
+    ran, said = import_with_state(tmp_path, rm, clustat(a="started N3", b="started n2", c="disabled", d="started n1"))
+
+    assert [destinations_of(ran.cib.encode(), name) for name in options] == [["n3"], ["n2"], [], []]
+    assert "a starts on n3" in said.partition("Differs:")[0]
+    assert "d was active on n1, but cannot run there yet and stays stopped" in said
+    assert "cli-ban-d" not in ran.cib
+
+
+@pytest.mark.parametrize(
+    ("members", "note"),
+    [(NODES, "and then fails back"), (NODES[:2], "cannot run there yet and starts on another node")],
+)
+def test_preview_reports_a_service_that_changes_its_node(tmp_path, members, note):
+    rm = domain('ordered="1"', n1=1, n3=2) + service(more='domain="D"')
+    assert note in import_with_state(tmp_path, rm, clustat(s="started n3"), members)[1].partition("Differs:")[2]
+
+
+@pytest.mark.parametrize(
+    ("states", "error"),
+    [
+        ({}, "state:1: <clustat>: service:s is missing"),
+        ({"t": "stopped"}, 'state:2: <group>: name="service:t": expected'),
+        ({"s": "started n9"}, 'state:2: <group>: owner="n9": expected'),
+        ({"s": "asleep"}, 'state:2: <group>: state_str="asleep": expected'),
+    ],
+)
+def test_state_that_does_not_match_the_configuration_is_rejected(tmp_path, states, error):
+    ran, _ = import_with_state(tmp_path, service(), clustat(**states))
+    assert error in ran.err
+    assert ran.cib == cib()
+
+
+@pytest.mark.parametrize("path", ["/opt/R&D/app", "/opt/$(id)/it's", "/opt/" + "long name " * 12 + "app"])
+def test_link_command_can_be_pasted(path):
+    proposal = propose(
+        [Source("f", conf(service(f'<script name="a" file={quoteattr(path)}/>')).encode())],
+        WorkingCopy.from_bytes(cib().encode()),
+    )
+    assert f"ln -s {shlex.quote(path)} /etc/" in format_preview_notes(proposal)
+
+
+def test_imported_names_do_not_control_the_cluster():
+    devices = DEVICES.replace('ipaddr="a"', 'ipaddr="a" pcmk_off_action="status" provides="unfencing"')
+    rm = domain("", n1=1) + service(script("standby"), 'domain="D"', "cli-ban-x")
+    disk = '<quorumd label="maintenance"><heuristic program="terminate"/></quorumd>'
+    made = Imported(conf(rm, devices + disk, fence=BY_STRIP))
+
+    assert made.devices()["fence-a"].keys() == {"ipaddr", "pcmk_host_map"}
+    assert "pcmk_off_action, provides of <fencedevice>" in made.said
+    assert not made.copy.root.xpath("//*[starts-with(@id, 'cli-')]")
+    assert made.copy.root.xpath("//@attribute") == ["heuristic"]
 
 
 def test_virtual_machine_migrates_live(playing):

@@ -1,5 +1,6 @@
 """An imported keepalived.conf places addresses as VRRP does. Unsupported input is rejected with its position."""
 
+import os
 import random
 import re
 import subprocess
@@ -9,9 +10,10 @@ import pytest
 
 from cib.configuration import resources
 from cib.document import Document
+from manage.cib_backend import FileBackend
 from manage.configuration.predicted_actions import destinations_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.importers import apply
+from manage.importers import active_nodes, apply
 from manage.importers.format_detection import propose
 from manage.importers.keepalived.preprocessor import Reader
 from manage.importers.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
@@ -158,6 +160,7 @@ def test_weights_that_keepalived_ignores_are_ignored_and_named():
         assert "check has no effect" in said(proposal, Verdict.SAME)
         assert copy.find("track-check") is None
     assert where(copy, {"n1": {"link-eth1": 0}, "n2": {"link-eth1": 1}}, "n1", "both") == "n2"
+    assert where(copy, {"n1": {"link-eth1": 0}, "n2": {"link-eth1": 0}}, "n1", "both") == "n1"
     assert [each.id for each in resources(copy.document) if each.container == "both"] == [
         "ip-192.0.2.10",
         "ip-10.0.0.1",
@@ -207,7 +210,7 @@ def test_instances_with_equal_priorities_start_on_one_node_and_stay_where_they_a
 def test_per_node_differences_become_rules():
     proposal, _ = imported(instance(), instance(name="other").replace("eth0", "ens3"))
     (line,) = (line for line in proposal.lines if line.startswith("primitive ip-"))
-    assert "params 2: rule #uname eq n2 nic=ens3 params 1: ip=192.0.2.10 cidr_netmask=24 nic=eth0 op " in line
+    assert "params 2: rule #uname eq n2 nic=ens3 params 1: ip=192.0.2.10 cidr_netmask=24 nic=eth0 meta " in line
     assert "location cl-track-link-ens3-nodes cl-track-link-ens3 rule -inf: #uname ne n2" in proposal.lines
 
 
@@ -237,7 +240,10 @@ def test_address_options_are_kept_and_the_mac_moves_only_with_use_vmac():
     ],
 )  # fmt: skip
 def test_routes_are_converted_to_ip_syntax(theirs, ours):
-    assert parameters(instance(f"virtual_routes {{ {theirs} }}"))["routing-web"] == {"routes": ours}
+    assert parameters(instance(f"virtual_routes {{ {theirs} }}"))["routing-web"] == {
+        "routes": ours,
+        "retry_unreachable": "true",
+    }
 
 
 def test_rules_get_the_preferences_that_keepalived_gives():
@@ -277,6 +283,9 @@ def test_a_check_of_keepalived_itself_is_left_out():
     ("line", "stops"),
     [("systemctl stop keepalived", True), ("killall -9 keepalived", True), ("/etc/init.d/keepalived stop", True),
      ("service keepalived restart", True), ("systemctl restart keepalived", True),
+     ("kill $(cat /var/run/keepalived.pid)", True), ("ps ax | grep [k]eepalived | cut -c-7 | xargs kill", True),
+     ("p=$(pgrep -o keepalived)\n/bin/kill $p", True), ("pkill -f 'keepalived'", True), ("kill $PPID", True),
+     ("grep -q up /etc/keepalived/state || pkill nginx", False), ("grep -q up /run/keepalived.state; kill 7", False),
      ("# pkill keepalived", False), ("kill -0 1 || echo gone >>/var/log/keepalived.log", False)],
 )  # fmt: skip
 def test_a_script_that_hands_over_by_stopping_keepalived_is_found_on_the_node(tmp_path, line, stops):
@@ -358,27 +367,50 @@ def test_virtual_server_file_is_shared_and_stop_removes_only_its_own_servers():
         ]  # fmt: skip
 
 
+def notify_line(directory: Path, keyword: str = "notify", argument: str = "") -> str:
+    (directory / "tell").write_text(f'#!/bin/sh\necho "$@" >>{directory}/told\n')
+    (directory / "tell").chmod(0o755)
+    return f'{keyword} "{directory}/tell {argument}" root'
+
+
+def notified(program: str, directory: Path, results: dict[str, str], *, is_master=False, node="n1") -> list[str]:
+    """Run a generated notify program with the given check results, and return the calls that it makes."""
+    for name, value in results.items():
+        (directory / f"{node}-track-track-{name}.state").write_text(value and f"{value} 0 0\n")
+    marker = directory / f"{node}-master-web"
+    marker.touch() if is_master else marker.unlink(missing_ok=True)
+    (directory / "told").write_text("")
+    mocks = f"id() {{ echo 0; }}; uname() {{ echo {node}; }}; attrd_updater() {{ :; }}\n"
+    subprocess.run(
+        ["sh", "-c", mocks + re.sub("/run/(resource-agents/)?", f"{directory}/{node}-", program)], check=True
+    )
+    return (directory / "told").read_text().splitlines()
+
+
 def test_one_program_for_notify_scripts_serves_all_nodes(tmp_path):
-    texts = [instance(f"priority {priority}", "dont_track_primary", "notify /bin/echo root") for priority in (120, 90)]
+    texts = [instance(f"priority {priority}", "dont_track_primary", notify_line(tmp_path)) for priority in (120, 90)]
     program = imported(*texts, nodes=("n1", "n2", "n3"))[0].files[0].text
-    told = []
-    for node in ("n1", "n2.example.org", "n3"):
-        here = f"id() {{ echo 0; }}; uname() {{ echo {node}; }}\n" + program.replace("/run/", f"{tmp_path}/{node}-")
-        told.append(subprocess.run(["sh", "-c", here], check=True, capture_output=True, text=True).stdout)
-    assert told == ["INSTANCE web BACKUP 120\n", "INSTANCE web BACKUP 90\n", ""]
+    told = [notified(program, tmp_path, {"link-lo": "1"}, node=node) for node in ("n1", "n2.example.org", "n3")]
+    assert told == [["INSTANCE web BACKUP 120"], ["INSTANCE web BACKUP 90"], []]
 
 
+@pytest.mark.slow
 def test_notify_wrapper_reports_each_new_state_once(tmp_path):
-    told = f'"/bin/sh -c \'echo \\"$@\\" >>{tmp_path}/told\' sh'
-    text = instance("priority 120", f"notify {told} 'a;b'\" root", f'notify_fault {told} fault" root')
-    program = imported(text)[0].files[0].text.replace("/run/resource-agents", "/run").replace("/run/", f"{tmp_path}/")
-    program = f"id() {{ echo 0; }}; attrd_updater() {{ cat {tmp_path}/link; }}\n{program}"
-    for link, is_master in [("", 0), ("1", 0), ("1", 1), ("1", 1), ("0", 0), ("", 0)]:
-        (tmp_path / "link").write_text(link)
-        (tmp_path / "master-web").touch() if is_master else (tmp_path / "master-web").unlink(missing_ok=True)
-        subprocess.run(["sh", "-c", program], check=True)
-    states = [f"a;b INSTANCE web {state} 120" for state in ("BACKUP", "MASTER", "FAULT", "STOP")]
-    assert (tmp_path / "told").read_text().splitlines() == [*states[:2], "fault", *states[2:]]
+    text = instance(notify_line(tmp_path, argument="'a;b'"), notify_line(tmp_path, "notify_fault", "fault"))
+    program = imported(text)[0].files[0].text
+    assert parameters(text)["track-link-eth0"]["on_update"] == "/etc/keepalived/notify-web"
+    for link, is_master, states in [
+        ("", 0, ""), ("1", 0, "BACKUP"), ("1", 1, "MASTER"), ("1", 1, ""), ("0", 0, "fault FAULT"), ("1", 0, "BACKUP"),
+        ("0", 0, "fault FAULT"), ("1", 1, "BACKUP MASTER"), ("", 0, "BACKUP STOP"),
+    ]:  # fmt: skip
+        expected = [each if each == "fault" else f"a;b INSTANCE web {each} 100" for each in states.split()]
+        assert notified(program, tmp_path, {"link-eth0": link}, is_master=is_master) == expected
+
+
+@pytest.mark.parametrize(("weight", "value", "priority"), [("5", "1", 105), ("-5 reverse", "0", 105), ("-200", "0", 1)])
+def test_notify_script_receives_the_effective_priority(tmp_path, weight, value, priority):
+    program = imported(script(f"weight {weight}") + instance(TRACKS, notify_line(tmp_path)))[0].files[0].text
+    assert notified(program, tmp_path, {"link-eth0": "1", "check": value}) == [f"INSTANCE web BACKUP {priority}"]
 
 
 def test_virtual_servers_go_with_their_addresses_and_the_others_run_everywhere():
@@ -439,7 +471,7 @@ def test_duplicate_directives_resolve_as_in_keepalived(text, ignored):
 def test_vmac_of_another_instance_is_tracked_by_its_parent_interface():
     outer = instance("use_vmac", name="outer", address="198.51.100.1", number=7).replace("eth0", "eth1")
     _, copy = imported(outer + instance("state MASTER", "priority 100", "track_interface { vrrp.7 }"))
-    assert [where(copy, {"n1": {"link-eth1": link}, "n2": {"link-eth1": 1}}) for link in (1, 0)] == ["n1", "n2"]
+    assert [where(copy, {"n1": {"link-eth1-2": up}, "n2": {"link-eth1-2": 1}}) for up in (1, 0)] == ["n1", "n2"]
 
 
 def test_an_address_on_two_interfaces_is_refused_and_twice_on_one_is_added_once():
@@ -486,6 +518,109 @@ def test_checks_that_merely_mention_keepalived_are_kept():
         assert "track-check" not in parameters(check(command))
     with pytest.raises(NotImported, match=r"n1.conf:2: this check also tests whether keepalived"):
         imported(check("pgrep nginx && pgrep keepalived"))
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "maintenance",
+        "standby",
+        "terminate",
+        "shutdown",
+        "master-db",
+        "drill",
+        "überwachung",
+        "检查",
+        "7",
+        "inf",
+        "date",
+    ],
+)
+def test_check_name_does_not_become_a_reserved_or_invalid_attribute(name):
+    text = f"track_file {name} {{ file /f }}\n" + instance(f"track_file {{ {name} }}")
+    _, copy = imported(text)
+    (attribute,) = (each.parameters["name"] for each in resources(copy.document) if "file" in each.parameters)
+    assert attribute.startswith("vrrp-")
+    assert where(copy, {"n1": {attribute: 100}, "n2": {attribute: 300}}, "n1") == "n2"
+
+
+def test_check_does_not_overwrite_an_existing_node_attribute():
+    copy = WorkingCopy.from_bytes(cib().encode())
+    apply.apply_proposal(copy, Proposal(("node n1 attributes check=daily",)))
+    assert "name=vrrp-check-result " in propose([Source("k", (script() + instance(TRACKS)).encode())], copy).lines[0]
+
+
+AH = "authentication {\n auth_type AH\n auth_pass secret\n}"
+
+
+@pytest.mark.parametrize(
+    ("default", "line", "stays"),
+    [("vrrp_strict", "", True), ("", "strict_mode", True), ("", AH, True), ("vrrp_strict", "strict_mode off", False),
+     ("vrrp_version 3", AH, False), ("", AH.replace("AH", "PASS"), False),
+     ("", "authentication { auth_type AH }", False)],
+)  # fmt: skip
+def test_strict_mode_and_ah_make_nopreempt_effective_with_state_master(default, line, stays):
+    text = f"global_defs {{ {default} }}\n" + instance("state MASTER", "priority 150", "nopreempt", line)
+    assert where(imported(text)[1], {"n1": {}, "n2": {}}, "n2") == ("n2" if stays else "n1")
+
+
+def test_strict_mode_ignores_a_custom_mac_address():
+    assert parameters(instance("strict_mode", "use_vmac v 02:00:00:00:00:01"))["mac-v"]["mac"] == "00:00:5e:00:01:33"
+
+
+def failed_script_checks(text: str, *, is_advisory: bool = False) -> str:
+    wanted = [each for each in imported(text)[0].requirements if each.node == "n1" and each.is_advisory == is_advisory]
+    own = [Requirement("localhost", each.test, each.otherwise) for each in wanted if "n1.conf" in each.otherwise]
+    return "\n".join(apply.unmet_requirements(own))
+
+
+@pytest.mark.parametrize("line", ["unit=keepalived\nsystemctl stop $unit", "test -e /run/keepalived.pid"])
+def test_any_other_reference_to_keepalived_causes_a_warning(tmp_path, line):
+    (tmp_path / "check").write_text(line)
+    text = CALLERS["check"](f"/bin/sh {tmp_path}/check")
+    assert failed_script_checks(text) == ""
+    assert "check refers to keepalived" in failed_script_checks(text, is_advisory=True)
+
+
+def test_command_that_kills_keepalived_through_its_pid_file_is_rejected():
+    with pytest.raises(NotImported, match="stops or starts keepalived"):
+        imported(CALLERS["check"]("pidof nginx || kill $(cat /run/keepalived.pid)"))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="changes the owners of files")
+@pytest.mark.parametrize("caller", ["check", "notify"])
+@pytest.mark.parametrize(
+    ("change", "user", "is_rejected"),
+    [("true", "root", False), ("chown nobody d/s", "root", True), ("chown nobody d", "root", True),
+     ("chmod o+w d", "root", True), ("chmod 1777 d", "root", False), ("chmod g+w d/s", "root", False),
+     ("chmod g+w d/s; chgrp 1 d/s", "root", True), ("chown nobody d/s", "nobody", False),
+     ("chown nobody d/s", "nobody root", True)],
+)  # fmt: skip
+def test_script_security_rejects_root_scripts_that_others_can_modify(tmp_path, caller, change, user, is_rejected):
+    setup = f"mkdir d; touch d/s; chmod 755 d d/s; ln -s d/s link; {change}"
+    subprocess.run(["sh", "-ec", setup], cwd=tmp_path, check=True)
+    text = f"global_defs {{\nscript_user {user}\n%s\n}}\n" + CALLERS[caller](f"{tmp_path}/link")
+    assert ("other users can modify it" in failed_script_checks(text % "enable_script_security")) is is_rejected
+    assert failed_script_checks(text % "") == ""
+
+
+def test_script_security_requires_the_default_user_and_is_reported():
+    proposal, _ = imported("global_defs { enable_script_security }\n" + script() + instance(TRACKS))
+    assert "id keepalived_script" in [each.test for each in proposal.requirements]
+    assert "does not repeat this check" in said(proposal, Verdict.DIFFERS)
+
+
+def test_address_leaves_a_disabled_interface_to_the_link_check():
+    monitor = imported(instance())[1].find("ip-192.0.2.10").find(".//op[@name='monitor']")
+    assert monitor.find(".//nvpair[@name='tolerated-failures']").get("value") == "1"
+
+
+def test_interface_needs_an_address_of_its_own_unless_the_source_address_is_configured():
+    found = parameters(instance() + instance(name="six", address="fd00::1", number=52))
+    assert found["track-link-eth0"].items() >= {"ip_version": "4", "rise": "4", "virtual_ips": "192.0.2.10"}.items()
+    assert found["track-link-eth0-2"].items() >= {"ip_version": "6", "virtual_ips": "fd00::1"}.items()
+    assert "ip_version" not in parameters(instance("unicast_src_ip 192.0.2.1"))["track-link-eth0"]
 
 
 # -- reading
@@ -565,6 +700,7 @@ def test_alternative_file_encodings_give_the_same_result(data):
         ([instance(address="192.0.2.1 192.0.2.2")], "n1.conf:5: .* one address per line"),
         ([instance("virtual_routes { via 10.0.0.1 }")], "n1.conf:4: .* expected a route"),
         ([instance()[:-2]], "n1.conf:1: the block of 'vrrp_instance web' is not closed"),
+        ([instance("a { " * 10)], "n1.conf:4: blocks are nested more than 10 levels deep"),
         ([instance() + "}"], "n1.conf:8: unmatched }"),
         ([instance()[:-2] + instance(name="b") + "}"], "n1.conf:7: vrrp_instance is inside another block"),
         ([instance() + instance(name="b", number=2)], "n1.conf:8: b and web .* both use 192.0.2.10"),
@@ -580,11 +716,26 @@ def test_alternative_file_encodings_give_the_same_result(data):
         ([instance("notify /bin/é").encode("latin-1")], "n1.conf:4: the line is not valid UTF-8"),
         (["primitive vip IPaddr2"], "n1.conf: expected a .*keepalived.conf"),
     ],
-    ids=range(21),
+    ids=range(22),
 )
 def test_unsupported_input_is_rejected_with_its_position(texts, cause):
     with pytest.raises(NotImported, match=cause):
         imported(*texts)
+
+
+def test_spelling_suggestions_are_limited_but_every_unknown_keyword_is_reported(monkeypatch):
+    monkeypatch.setattr("manage.importers.keepalived.settings._HINTS_MAX", 3)
+    notes = said(imported(instance(*["priorty 1"] * 9), nodes=("n1",))[0], Verdict.NO_COUNTERPART)
+    assert (notes.count("does not recognise"), notes.count("did you mean")) == (9, 3)
+
+
+@pytest.mark.parametrize("name", ["a", "included"])
+def test_oversized_file_is_rejected_with_the_limit(files, name):
+    path, command = files
+    (path.parent / "a").write_text(instance("include included"))
+    with (path.parent / name).open("wb") as file:
+        file.truncate(50 << 20)
+    assert "8 MiB" in run(path, command).err
 
 
 def test_a_sequence_without_end_is_refused(monkeypatch):
@@ -693,7 +844,71 @@ def test_pending_changes_are_neither_committed_nor_dropped(files):
     )
 
 
+def test_suggested_command_is_quoted_and_stays_on_one_line() -> None:
+    proposal, _ = imported("global_defs { notification_email { r&d@example.com } }\n" + instance("smtp_alert"))
+    assert re.search(r"crm configure alert .* to 'r&d@example.com'", format_preview_notes(proposal))
+
+
 def test_preview_shows_sudo_rules_and_masks_passwords() -> None:
     preview = format_preview_notes(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
     assert 'hacluster ALL = (root) NOPASSWD: /etc/keepalived/notify-web ""' in preview
     assert "hidden" not in preview
+
+
+# -- the node on which a service starts
+
+
+@pytest.mark.parametrize(
+    ("active", "logged", "has_log", "requested", "node", "message", "is_rejected"),
+    [
+        ("", "n2", "n1 n2", "", "n2", "starts on n2, where it was active", False),
+        ("n2", "n1", "n1", "", "n2", "add '--start-on web=n2'", False),
+        ("", "n1 n2", "n1 n2", "", "", "was active on n1 and n2", True),
+        ("", "n1 n2", "n1 n2", "n2", "n2", "starts on n2 as requested", False),
+        ("", "", "n1", "", "", "has no known active node", True),
+        ("", "", "", "", "", "has no known active node", False),
+    ],
+)
+def test_service_starts_on_its_last_master(active, logged, has_log, requested, node, message, is_rejected):
+    proposal, copy = imported(instance("nopreempt", "@n1 priority 150", "notify_master /bin/promote"))
+    evidence = {"web": active_nodes.Evidence(active.split(), logged.split(), has_log.split())}
+    wanted = active_nodes.requested_nodes(proposal.services, requested.split())
+    plan = active_nodes.plan_start(proposal.services, wanted, evidence)
+    active_nodes.ban_other_nodes(copy, proposal.services, plan)
+    assert (message in plan.notes[0].text, bool(plan.problems)) == (True, is_rejected)
+    assert where(copy, {"n1": {}, "n2": {}}) == (node or "n1")
+    assert where(copy, {"n1": {}, "n2": {"link-eth0": None}}) == ("" if node else "n1")
+
+
+def test_unknown_master_causes_only_a_warning_without_notify_scripts():
+    services = imported(instance("nopreempt"))[0].services
+    plan = active_nodes.plan_start(services, {}, {"web": active_nodes.Evidence(has_log=["n1"])})
+    assert (plan.problems, "--start-on web=NODE" in plan.warnings[0]) == ([], True)
+
+
+def test_state_master_breaks_a_tie_without_causing_failback():
+    _, copy = imported(instance("priority 100", "@n2 state MASTER"))
+    assert [where(copy, {"n1": {}, "n2": {}}, now) for now in ("", "n1")] == ["n2", "n1"]
+
+
+@pytest.mark.parametrize(("value", "message"), [("n3", "a node of web (n1, n2)"), ("db=n1", "imported group (web)")])
+def test_invalid_start_node_is_rejected(files, value, message):
+    ran = run(files[0], f"{files[1]} --start-on {value}")
+    assert (ran.failed, message in ran.err, ran.cib) == (True, True, cib())
+
+
+def test_ban_remains_until_the_service_has_started(files, monkeypatch):
+    path, command = files
+    assert "until you run 'crm resource clear web'" in run(path, f"{command} --start-on web=n1").err
+    monkeypatch.setattr(active_nodes, "START_LIMIT_S", 0)
+    assert active_nodes.lift_bans_after_start(FileBackend(str(path)), {"web": ["cli-ban-web-on-n2"]}) == ["web"]
+    assert "cli-ban-web-on-n2" in path.read_text()
+    assert "cli-ban" not in run(path, "resource clear web").cib
+
+
+def test_previous_master_is_demoted_only_if_the_service_does_not_start_there(tmp_path):
+    proposal, _ = imported(instance(notify_line(tmp_path)))
+    (state := tmp_path / "n1-notify-web.state").write_text(proposal.services[0].files[0].text)
+    assert notified(proposal.files[0].text, tmp_path, {"link-eth0": "1"}) == []
+    os.utime(state, (0, 0))
+    assert notified(proposal.files[0].text, tmp_path, {}) == ["INSTANCE web BACKUP 100"]

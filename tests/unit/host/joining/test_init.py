@@ -5,10 +5,11 @@ from __future__ import annotations
 import io
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from crmsh.levels import cluster_init
+from crmsh.levels import cluster_init, cluster_join
 from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.root import LEVEL
@@ -69,6 +70,16 @@ def test_undetectable_settings_are_prompted_for(init: Init) -> None:
     assert init(answers=["", "", ""])[0] == [("hacluster", ["eth0"])]
 
 
+def test_finished_setup_leaves_no_sbd_settings_to_roll_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "backup").touch()
+    monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path))
+    monkeypatch.setattr("host.joining.sbd_join._BACKUP", tmp_path / "backup")
+    monkeypatch.setattr(cluster_join, "claim", list)
+    monkeypatch.setattr(cluster_join.node_service_control, "enable", lambda: True)
+    cluster_join.finish(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
+    assert not (tmp_path / "backup").exists()
+
+
 def test_options_replace_all_prompts(init: Init) -> None:
     assert init("-y -n shop -i eth0 --interface=10.1.0.1")[0] == [("shop", ["eth0", "eth1"])]
 
@@ -80,9 +91,21 @@ def test_options_replace_all_prompts(init: Init) -> None:
         ("-y -i eth7", "this machine has no network 'eth7'"),
         ("-y -i eth0 -i 10.0.0.1", "given twice"),
         ("-y -i eth0 -n a/b", "invalid cluster name"),
-        ("-y -i", "-i needs a value"),
+        ("-y -i", "Missing argument for -i"),
         ("-y --valid 0", "expected a whole number from 1 to 1440 minutes"),
-        ("everything", "unknown option 'everything'"),
+        ("-y -i eth0 -n ' '", "-n needs a value"),
+        ("-y -I", "has an IPv6 address"),
+        ("-y -t tcp", "expected knet, udpu, udp"),
+        ("-y -t knet --engine heartbeat", "-t requires the Corosync stack"),
+        ("-y -i eth0 -A shop", "expected an unused IPv4 or IPv6 address"),
+        ("-y -i eth0 -N @n2", "expected [USER@]HOST"),
+        ("-y --if-needed -N n2", "-N cannot be used with --if-needed"),
+        ("-y --node n1=10.0.0.1 --key-file key -A 10.0.0.9", "-A cannot be used with --key-file"),
+        ("csync2", "Use 'crm cluster copy'"),
+        ("admin -A 10.0.0.9 -n shop", "-n cannot be used with the stage 'admin'"),
+        ("qdevice --qnetd-hostname q --qdevice-heuristics 'ls /'", "absolute paths"),
+        ("qdevice --qnetd-hostname q --qdevice-heuristics-mode on", "requires --qdevice-heuristics"),
+        ("everything", "unknown stage 'everything'"),
     ],
 )
 def test_invalid_input_creates_nothing(init: Init, options: str, why: str) -> None:
@@ -98,3 +121,17 @@ def test_existing_cluster_is_replaced_only_on_request(init: Init, tmp_path: Path
     assert begun == []
     assert "-F to move its files aside and create a new cluster" in said
     assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]
+
+
+def test_dry_run_of_join_creates_no_invitation(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("manage.actions.ssh_logins.SshLogins.run", lambda *_, **__: pytest.fail("ssh was used"))
+    errors = io.StringIO()
+    session = ShellSession(Here("/nonexistent"), dry_run=True, err_stream=errors)
+    session.path = [LEVEL]
+    run_line(session, "cluster join -c n1")
+    assert "-c has no dry run" in errors.getvalue()
+
+
+def test_quiet_hides_progress_but_not_warnings(init: Init) -> None:
+    begun, said = init("-qy -i eth0")
+    assert (begun, "INFO" in said, "WARNING" in said) == ([("hacluster", ["eth0"])], False, True)
