@@ -1,6 +1,10 @@
 """Runs slow computations in child processes, so that they can be cancelled and do not block pages.
 
 Each child is forked and therefore already has the CIB. Its only output is a return value.
+
+A child inherits every lock that another thread held during the fork, such as that of an XML parser or of a module that
+is being imported, and no thread is left to release it. Many of these locks are private to libraries. A child that stops
+making progress is therefore replaced by a new one.
 """
 
 from __future__ import annotations
@@ -11,8 +15,10 @@ import gc
 import os
 import resource
 import signal
+import time
 import traceback
 from collections.abc import Callable
+from pathlib import Path
 from typing import Generic, NoReturn, TypeVar
 
 import msgspec
@@ -26,7 +32,9 @@ Result = TypeVar("Result")
 PROCESSOR_S_MAX = 80
 """The CPU time after which the kernel kills a child."""
 ELAPSED_S_MAX = 90.0
-"""The wall-clock timeout of a child. A child can deadlock on a lock that another thread held during the fork."""
+"""The wall-clock timeout of a computation, including all attempts."""
+STALL_S = 1.0
+"""How long the first child may be blocked. The limit doubles with each attempt, so a legitimate wait can complete."""
 AT_ONCE_MAX = 4
 _FOUND, _REFUSED = b"+", b"-"
 
@@ -49,24 +57,31 @@ class ForkedWorker(Generic[Result]):
     async def run(self, prepare: Callable[[], Callable[[], Result]]) -> Result:
         """Run a computation in a forked child and return its result.
 
-        `prepare` is called first, in the page rendering thread, and returns the function to run. Raise Failure on
-        errors. Cancellation kills the child.
+        `prepare` is called before each attempt, in the page rendering thread, and returns the function to run. Raise
+        Failure on errors. Cancellation kills the child.
         """
         async with self._room:
-            forking = asyncio.ensure_future(self._engine.run(lambda: _fork(prepare())))
-            try:
-                process, pipe = await asyncio.shield(forking)
-            except asyncio.CancelledError:
-                forking.add_done_callback(_end_late)
-                raise
-            try:
-                async with asyncio.timeout(ELAPSED_S_MAX):
-                    data = await _read_to_end(pipe)
-            except TimeoutError:
-                data = b""
-            finally:
-                _end(process, pipe)
-        return self._read(data)
+            left_s, stall_s = ELAPSED_S_MAX, STALL_S
+            while left_s > 0:
+                process, pipe = await self._start(prepare)
+                began = time.monotonic()
+                try:
+                    with contextlib.suppress(TimeoutError):
+                        async with asyncio.timeout(left_s):
+                            return self._read(await _read_to_end(process, pipe, stall_s))
+                finally:
+                    _end(process, pipe)
+                left_s -= time.monotonic() - began
+                stall_s *= 2
+        return self._read(b"")
+
+    async def _start(self, prepare: Callable[[], Callable[[], Result]]) -> tuple[int, int]:
+        forking = asyncio.ensure_future(self._engine.run(lambda: _fork(prepare())))
+        try:
+            return await asyncio.shield(forking)
+        except asyncio.CancelledError:
+            forking.add_done_callback(_end_late)
+            raise
 
     def _read(self, data: bytes) -> Result:
         if data[:1] == _FOUND:
@@ -111,8 +126,8 @@ def _work(work: Callable[[], object], answering: int) -> NoReturn:
         os._exit(0)
 
 
-async def _read_to_end(pipe: int) -> bytes:
-    """Read a pipe until end of file."""
+async def _read_to_end(process: int, pipe: int, stall_s: float) -> bytes:
+    """Read a child's pipe until end of file. Raise TimeoutError if the child is blocked for `stall_s` seconds."""
     loop, found, ended = asyncio.get_running_loop(), bytearray(), asyncio.Event()
 
     def receive() -> None:
@@ -124,10 +139,27 @@ async def _read_to_end(pipe: int) -> bytes:
 
     loop.add_reader(pipe, receive)
     try:
-        await ended.wait()
+        previous = None
+        while not ended.is_set():
+            ticks = None if found else _ticks_if_blocked(process)
+            if ticks is not None and ticks == previous:
+                raise TimeoutError
+            previous = ticks
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(stall_s):
+                    await ended.wait()
     finally:
         loop.remove_reader(pipe)
     return bytes(found)
+
+
+def _ticks_if_blocked(process: int) -> int | None:
+    """Return the CPU time that a sleeping process has used. Return None if it is running or waiting for a CPU."""
+    try:
+        fields = Path(f"/proc/{process}/stat").read_bytes().rpartition(b")")[2].split()
+    except OSError:
+        return None
+    return sum(map(int, fields[11:15])) if fields[0] == b"S" else None
 
 
 def _end(process: int, pipe: int) -> None:

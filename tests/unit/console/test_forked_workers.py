@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import threading
 import time
 
 import pytest
@@ -58,3 +59,21 @@ def test_the_child_closes_inherited_descriptors() -> None:
 
     assert asyncio.run(play()) == b""
     os.close(ours)
+
+
+def test_child_that_inherits_a_held_lock_is_replaced(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(forked_worker, "STALL_S", 0.02)
+    held = threading.Lock()
+    held.acquire()
+    locks = [held]
+
+    def prepare():
+        lock = locks.pop() if locks else threading.Lock()
+        return lambda: lock.acquire()
+
+    assert asyncio.run(ForkedWorker(PageThread(), bool).run(prepare))
+
+
+def test_work_that_waits_longer_than_the_stall_limit_completes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(forked_worker, "STALL_S", 0.02)
+    assert ask(lambda: time.sleep(0.1) or [1]) == [1]
