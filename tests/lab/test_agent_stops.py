@@ -147,9 +147,14 @@ def test_stop_ends_what_debians_agent_started(machine, name, changes):
         pytest.skip("resource-agents is not installed")
     given = parameters(name, f"{changes} arp_bg=false")
     variables = {"type": name, "OCF_RESOURCE_INSTANCE": "tested", "HA_SBIN_DIR": str(machine.place.path / "tools")}
-    assert_takes_over(
-        machine, name, given, lambda: machine.place.agent("start", given, provider="heartbeat", **variables)
-    )
+
+    def start():
+        result = machine.place.agent("start", given, provider="heartbeat", **variables)
+        if name == "anything":  # Debian's agent can return before its background shell has executed the program.
+            machine.place.run(f"until grep -qx sleep /proc/$(cat {given['pidfile']})/comm; do sleep 0.05; done")
+        return result
+
+    assert_takes_over(machine, name, given, start)
 
 
 @pytest.mark.parametrize("name", ["IPaddr2"])
