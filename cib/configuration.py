@@ -9,7 +9,7 @@ Source: Pacemaker Explained, "Cluster options", "Nodes", "Fencing".
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Literal
 
 import msgspec
@@ -32,6 +32,8 @@ _POLICIES: dict[str, NoQuorumPolicy] = {
 }
 _FORMER_NAMES = CLUSTER_NAMES | CLUSTER_NAMES_OF_3
 WATCHDOG_DECIDES = -1
+PROPERTY_RULES = "property_rules"
+"""The status element in which the DC lists the property sets whose rules are satisfied."""
 _NOT_MEMBERS = frozenset({"remote", "ping"})
 
 
@@ -79,10 +81,26 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     """The number of scheduler inputs to keep. A negative value keeps all."""
 
 
-def cluster_options(document: Document) -> ClusterOptions:
-    """Return the cluster options, using the default for any that is unset or invalid."""
+def active_property_sets(document: Document) -> tuple[str, ...] | None:
+    """Return the ids of the property sets whose rules are satisfied, or None if the current DC has not recorded them.
+
+    An earlier DC's record is ignored, because a DC of an older release neither updates nor removes it.
+    """
+    record = document.root.find(f"status/{PROPERTY_RULES}")
+    if record is None or record.get("dc-uuid") != document.root.get("dc-uuid"):
+        return None
+    return tuple(record.get("active", "").split())
+
+
+def cluster_options(document: Document, active: Collection[str] | None = None) -> ClusterOptions:
+    """Return the cluster options, using the default for any that is unset or invalid.
+
+    `active` lists the property sets whose rules are satisfied. By default, the DC's record is used.
+    """
     section = document.section("crm_config")
-    found = values_of([section], "cluster_property_set", BOOTSTRAP_OPTIONS) if section is not None else {}
+    if active is None:
+        active = active_property_sets(document) or ()
+    found = values_of([section], "cluster_property_set", BOOTSTRAP_OPTIONS, active) if section is not None else {}
     values: dict[str, str] = {}
     for name, value in found.items():
         values.setdefault(_FORMER_NAMES.get(name, name), value)

@@ -400,6 +400,8 @@ class Controller:
         left to do.
         """
         while True:
+            if self._member.local_fencer.has_outdated_options:
+                self._configure_fencer()
             self._member.advance(self._now)
             self._flush_outbox()
             self._perform_dc()
@@ -505,8 +507,7 @@ class Controller:
                     dc.coordinator.register.keep_numbers()
                 if dc is not None:
                     dc.coordinator.remotes.configured(now)
-                if member.local_fencer.configure(now) and dc is not None:
-                    dc.coordinator.execution.fencings.devices_changed()
+                self._configure_fencer()
             case ReplicaInStep(view, round_):
                 if dc is None and member.follower.in_step(view, round_):
                     self._input(FsaInput.JOINED)
@@ -518,6 +519,10 @@ class Controller:
                     dc.broadcast_voters(nodes)
                 self._flush_outbox()
                 self._set_voters(nodes)
+
+    def _configure_fencer(self) -> None:
+        if self._member.local_fencer.configure(self._now) and self._dc is not None:
+            self._dc.coordinator.execution.fencings.devices_changed()
 
     def _set_voters(self, nodes: tuple[str, ...]) -> None:
         """Store a new list of the nodes that have a quorum vote, and pass it to the cluster stack."""

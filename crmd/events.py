@@ -8,6 +8,7 @@ loop, and their results return as events.
 
 from __future__ import annotations
 
+from datetime import UTC, tzinfo
 from typing import NamedTuple
 
 import msgspec
@@ -314,3 +315,5 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     """The node's PCMK_node_start_state, unless it was already applied since the node started."""
     action_limit: int | None = None
     """The node's PCMK_node_action_limit."""
+    zone: tzinfo = UTC
+    """The time zone for dates in rules that have no UTC offset. The scheduler must use the same zone."""

@@ -156,7 +156,7 @@ class LocalMember:
         self._all_know = all_know
         self._replica = replica
         self.started = now
-        self.cib = cib = CibView(replica)
+        self.cib = cib = CibView(replica, settings.zone)
         self.membership = membership = KnownMembership()
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)

@@ -29,10 +29,6 @@ def check_ignored_settings(root: Element) -> Iterator[Report]:
             if why := reasons.get(name):
                 text = f"{name} is accepted but has no effect: {why}"
                 yield Report("setting.ignored", "warning", text, "nvpair", pair.get("id", ""))
-    for properties in root.iterfind("configuration/crm_config/cluster_property_set[rule]"):
-        names = ", ".join(pair.get("name", "") for pair in properties.iterchildren("nvpair"))
-        text = (
-            f"the property set {properties.get('id')} has a rule, so only the scheduler uses it. The controller and "
-            f"the fencer ignore its values of {names}. Set fencing, quorum and maintenance properties without a rule"
-        )
-        yield Report("setting.ignored", "warning", text, "cluster_property_set", properties.get("id", ""))
+    for pair in root.iterfind("configuration/crm_config/cluster_property_set[rule]/nvpair[@name='enable-acl']"):
+        text = "enable-acl in a set with a rule is ignored until a node has joined the DC. Set it without a rule"
+        yield Report("setting.ignored", "warning", text, "nvpair", pair.get("id", ""))

@@ -1,12 +1,11 @@
 """Reads nvpair sets into dictionaries for the daemons, resolving id references.
 
-Sets with a rule are skipped, because their effect depends on the node and the time. The scheduler evaluates those
-itself.
+A set with a rule is skipped unless the caller lists it as active, because its effect depends on the node and the time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from cib.values.scalars import score_or
 from cib.values.xml_element_interface import Element
@@ -16,23 +15,25 @@ BOOTSTRAP_OPTIONS = "cib-bootstrap-options"
 """The id of the cluster property set that takes precedence over all others."""
 
 
-def values_of(parents: Iterable[Element], kind: SetKind, preferred: str = "") -> dict[str, str]:
+def values_of(
+    parents: Iterable[Element], kind: SetKind, preferred: str = "", active: Collection[str] = ()
+) -> dict[str, str]:
     """Merge the values of all nvpair sets with the tag `kind` under `parents`. Earlier parents take precedence.
 
     Within a parent, precedence is as in Pacemaker: the set with the `preferred` id, then higher scores, then later sets
-    in the document.
+    in the document. A set with a rule is used only if its id is in `active`.
     """
     values: dict[str, str] = {}
     for parent in parents:
-        for found in _ordered(list(parent.iterchildren(kind)), preferred):
+        for found in _ordered(list(parent.iterchildren(kind)), preferred, active):
             for name, value in _pairs(found):
                 values.setdefault(name, value)
     return values
 
 
-def _ordered(sets: Sequence[Element], preferred: str) -> list[Element]:
-    resolved = [(_resolved(found), found) for found in sets]
-    usable = [original for original, _ in resolved if original is not None and original.find("rule") is None]
+def _ordered(sets: Sequence[Element], preferred: str, active: Collection[str]) -> list[Element]:
+    resolved = [found for found in map(_resolved, sets) if found is not None]
+    usable = [found for found in resolved if found.find("rule") is None or found.get("id", "") in active]
     usable.reverse()
     usable.sort(key=lambda found: (found.get("id") != preferred or not preferred, -score_or(found.get("score"))))
     return usable

@@ -110,6 +110,7 @@ from ipc.timers import CancelTimer, SetTimer
 from ipc.transport.framing import FrameTooLarge
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello
+from pengine.local_timezone import process_zone
 from stonith.fencer import Fencer
 
 PROCESS = "crmd"
@@ -620,5 +621,6 @@ def _make_core(place: ControllerContext, welcome: Welcome, last_transition: int)
         last_transition=last_transition,
         start_state=node_options.start_state(os.environ) if place.directories.start_state_pending.exists() else "",
         action_limit=node_options.action_limit(os.environ),
+        zone=process_zone(),
     )
     return Controller(settings, replica, Fencer(welcome.node, random.Random(), now), now)

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cib.replication.version_history import Relation, choose, relation
+from cib.values.version import CibVersion
 from crmd.dc.abort_reasons import Due
 from crmd.dc.action_execution import Execution
 from crmd.dc.client_requests import DcClients
@@ -60,7 +61,7 @@ from crmd.peer_messages import (
 from crmd.recorded import other_cluster_manager
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.resources_left_running import withheld_notice, withhold, without_starts
-from crmd.states import FsaInput, State
+from crmd.states import RECORDED, FsaInput, State
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
 from ipc.status_notices import OTHER, Notices, Topic
@@ -155,6 +156,8 @@ class Coordinator:
         self._only_stops = False
         """Whether the last scheduler run bypassed a delay, and so may only stop resources. See `must_stop`."""
         self._writes = 0
+        self._rules_written_at: tuple[CibVersion, int] | None = None
+        """The CIB version and Unix time of the last attempt to record the property rules, which limit retries."""
         self._left: dict[str, int] = {}
         self._quorum: Quorum = NO_QUORUM
         self._offset_ms = 0
@@ -425,6 +428,8 @@ class Coordinator:
         Call this again after every change of state. `emptying` is true while a lost node is still stopping its
         resources.
         """
+        if state in RECORDED and self._record_property_rules(now):
+            return  # The scheduler must wait for this write.
         if self._only_stops and not emptying and now >= self._hold.until:
             self._only_stops = False
             self.execution.abort("the wait for other nodes has ended", now)
@@ -455,6 +460,23 @@ class Coordinator:
                     self._outbox.put(Happened(FsaInput.COMPUTE))
             case _:
                 pass
+
+    def _record_property_rules(self, now: Milliseconds) -> bool:
+        """Record which property sets apply if that has changed, and return whether a write was requested.
+
+        The periodic status broadcast ensures that this check also runs in an idle cluster.
+        """
+        cib, rules = self._cib, self._cib.property_rules()
+        if (
+            self._writes
+            or not rules.is_outdated(cib.wall)
+            or self._rules_written_at == (cib.document.version, cib.wall)
+        ):
+            return False
+        self._rules_written_at = (cib.document.version, cib.wall)
+        self._outbox.write(Upkeep("record the active property sets"), cib.dc(self._me.name, self._quorum.quorate))
+        self.execution.abort("the result of a property set's rule changed", now)
+        return True
 
     def finalize(self, now: Milliseconds) -> None:
         """Acknowledge the join requests, then start CIB replication.

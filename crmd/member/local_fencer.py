@@ -113,6 +113,13 @@ class LocalFencer:
     def _instant(self, now: Milliseconds) -> Instant:
         return Instant(now, WallSeconds(self._cib.wall))
 
+    @property
+    def has_outdated_options(self) -> bool:
+        """Whether the fencer's cluster options have changed. A rule can change them without a configuration change."""
+        used, options = self._devices, self._cib.options()
+        wanted = (options.concurrent_fencing, options.watchdog_timeout_ms)
+        return used is not None and (used.concurrent, used.watchdog_ms) != wanted
+
     def configure(self, now: Milliseconds) -> bool:
         """Reload the fence devices and levels from the CIB, and return whether they changed."""
         document = self._cib.document

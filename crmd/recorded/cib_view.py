@@ -7,6 +7,7 @@ they are applied. `crmd.recorded.node_ids` maps node names to IDs.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import UTC, tzinfo
 from typing import Protocol
 
 import msgspec
@@ -48,6 +49,7 @@ from cib.values.version import ConfigurationVersion
 from crmd.recorded import last_known_roles, live_migrations, other_cluster_manager
 from crmd.recorded.node_ids import NodeNumbers
 from crmd.recorded.operation_history import kept
+from crmd.recorded.property_rules import PropertyRules
 from crmd.recorded.resources_left_running import LeftResource, LeftRunningMark, marks, to_text
 from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
@@ -98,7 +100,8 @@ class CibView:
     a quorum vote.
     """
 
-    def __init__(self, replica: HasDocument) -> None:
+    def __init__(self, replica: HasDocument, zone: tzinfo = UTC) -> None:
+        self._zone = zone
         self._replica = replica
         self.wall = 0
         """The current Unix time in seconds."""
@@ -108,8 +111,8 @@ class CibView:
         self.engine: Engine = "heartbeat"
         self._options: ClusterOptions | None = None
         self._options_text = b""
-        self._options_of: Document | None = None
-        self._options_version: ConfigurationVersion | None = None
+        self._active_sets: tuple[str, ...] = ()
+        self._rules: PropertyRules | None = None
         self._remotes: tuple[Document, ConfigurationVersion, dict[str, ConfiguredRemote]] | None = None
 
     # reading
@@ -124,16 +127,22 @@ class CibView:
         return self._replica.point
 
     def options(self) -> ClusterOptions:
-        """Return the cluster options with defaults applied. The result is cached until `crm_config` changes."""
-        document = self.document
-        version = document.version.configuration
-        if self._options is None or self._options_of is not document or self._options_version != version:
+        """Return the cluster options in effect. The result is cached until `crm_config` or a rule's result changes."""
+        active = self.property_rules().active(self.wall)
+        if self._options is None or active != self._active_sets:
+            self._options, self._active_sets = cluster_options(self.document, active), active
+        return self._options
+
+    def property_rules(self) -> PropertyRules:
+        """Return the rules of the cluster property sets. The result is cached until the configuration changes."""
+        document, rules = self.document, self._rules
+        if rules is None or rules.document is not document or rules.version != document.version.configuration:
+            rules = self._rules = PropertyRules(document, self._zone)
             section = document.section("crm_config")
             text = b"" if section is None else serialise(section)
-            if self._options is None or text != self._options_text:
-                self._options, self._options_text = cluster_options(document), text
-            self._options_of, self._options_version = document, version
-        return self._options
+            if text != self._options_text:
+                self._options, self._options_text = None, text
+        return rules
 
     def node_names(self) -> tuple[str, ...]:
         """Return the names of the configured cluster nodes in document order."""
@@ -505,8 +514,11 @@ class CibView:
         return [set_property(_WATCHDOG, "false")] if known and not options.watchdog_timeout_ms else []
 
     def dc(self, name: str, quorate: bool) -> list[Request]:
-        """Return the request that records the DC and the quorum state for the scheduler."""
-        return [status.update_cib_attributes(have_quorum="1" if quorate else "0", dc_uuid=self.id_of(name))]
+        """Return the requests that record the DC, the quorum state and the DC's results for the property rules."""
+        return [
+            status.update_cib_attributes(have_quorum="1" if quorate else "0", dc_uuid=self.id_of(name)),
+            *self.property_rules().record(self.id_of(name), self.wall),
+        ]
 
     def member_joined(self, name: str) -> list[Request]:
         """Return the request that records a member as joined, keeping any existing timestamps."""

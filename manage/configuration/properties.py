@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
+from cib.configuration import cluster_options
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element
 from manage.configuration.working_copy import WorkingCopy
@@ -12,12 +13,12 @@ PROPERTY_DEFAULTS = {name: option.default for name, option in OPTION_BY_NAME.ite
 
 
 def property_value(copy: WorkingCopy, name: str) -> str | None:
-    """Return the configured value of a cluster property, ignoring values that depend on a rule.
+    """Return the value of a cluster property that is in effect.
 
     If the property is not set, return its default, or None if the property is unknown.
     """
     option = OPTION_BY_NAME.get(name)
-    values = configured_properties(copy.root)
+    values = configured_properties(copy.root) | cluster_options(copy.document).values
     names = (name,) if option is None else option.names
     return next((values[each] for each in names if each in values), PROPERTY_DEFAULTS.get(name))
 

@@ -8,7 +8,7 @@ from functools import cached_property, partial
 
 from msgspec import Struct, field
 
-from cib.configuration import voteless_nodes, voters
+from cib.configuration import PROPERTY_RULES, voteless_nodes, voters
 from cib.document import Document
 from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
@@ -98,7 +98,9 @@ class WorkingCopy:
         self.base = cib
         copy = clone(cib) if with_status else without_status(cib)
         if not with_status:
-            copy.extend(map(shell_of, cib.iterchildren("status")))
+            for status in cib.iterchildren("status"):
+                copy.append(shell := shell_of(status))
+                shell.extend(map(clone, status.iterchildren(PROPERTY_RULES)))
         self.document = Document(copy)
         self.is_running = is_running or (lambda resource: False)
         self.notices: list[str] = []

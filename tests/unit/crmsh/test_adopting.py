@@ -329,7 +329,7 @@ def test_preview_names_every_variable_and_ineffective_property(unit_files):
     properties = ("load-threshold", "crmd-integration-timeout", "no-such-property")
     nightly = (
         b'<cluster_property_set id="nightly"><rule id="r" score="0"><date_expression id="e" operation="gt" '
-        b'start="2020-01-01"/></rule><nvpair id="n" name="transition-delay" value="5"/></cluster_property_set>'
+        b'start="2020-01-01"/></rule><nvpair id="n" name="enable-acl" value="true"/></cluster_property_set>'
     )
     requests = [set_property(name, "50%" if "load" in name else "5") for name in properties]
     apply_requests(document, [*requests, Request("create", "crm_config", xml=nightly)])
@@ -338,7 +338,7 @@ def test_preview_names_every_variable_and_ineffective_property(unit_files):
     _print_migration_summary(SimpleNamespace(out=lines.append, warning=lines.append), cluster)
     assert "node options: PCMK_panic_action=off" in lines
     variables = ("default:2: PCMK_new is", "PCMK_debug has no", "HA_fail_fast is", "PCMK_blackbox is", "PCMK_stderr is")
-    for text in (*variables, *properties, "nightly has a rule", "fencing-reaction defaults to panic"):
+    for text in (*variables, *properties, "with a rule", "fencing-reaction defaults to panic"):
         assert text in "\n".join(lines)
 
 
