@@ -127,7 +127,7 @@ def set_part(
             continue
         made = field_of(setting, f"{keyword}.", values.get(name), required=setting.name in needed)
         made.name, made.label = f"{keyword}.{name}", name
-        if name in values or setting.name in needed or setting.name in wanted:
+        if name in values or setting.name in needed or not wanted.isdisjoint(setting.names):
             fields.append(made)
         elif not setting.deprecated:
             more.append(made)

@@ -8,7 +8,7 @@ from itertools import groupby
 from msgspec import Struct
 
 from cib.catalogue.option_definition import Setting
-from cib.configuration import fenceable_nodes
+from cib.configuration import cluster_options, fenceable_nodes
 from cib.tree.xml import descendants
 from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
@@ -17,7 +17,6 @@ from manage.agents.metadata import AgentMetadata
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
-from manage.configuration.properties import property_value
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
 from manage.wizards.apply import apply_wizard
@@ -46,7 +45,7 @@ class SetupStep(Struct, frozen=True):
 def first_steps(copy: WorkingCopy) -> list[SetupStep]:
     """Return the setup checklist, or an empty list if the cluster already has fencing and a service."""
     agents = [(each.get("class"), each.get("type")) for each in descendants(copy.root) if each.tag == "primitive"]
-    is_on = property_value(copy, "stonith-enabled") != "false"
+    is_on = cluster_options(copy.document).stonith_enabled
     is_fenced = is_on and any(standard == "stonith" for standard, _ in agents)
     has_address = any(kind in _ADDRESSES for _, kind in agents)
     has_service = any(standard != "stonith" and kind not in _ADDRESSES for standard, kind in agents)

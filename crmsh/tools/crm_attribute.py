@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 import sys
+from copy import copy as shallow_copy
 from functools import partial
 
 from cib.requests import Request
@@ -41,7 +42,9 @@ from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, n
 from manage.cib_backend import Backend, BackendError, own_name
 from manage.common.option_parser import UsageError
 from manage.common.tool_error import Failure
+from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.option_listing import options_text, options_xml
+from manage.configuration.property_synonyms import property_names, update_synonyms
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.object_types.cluster import DEFAULT_SET_IDS
@@ -154,7 +157,31 @@ def _node_name(wanted: AttributeRequest, backend: Backend) -> str:
     return known_node(read_copy(backend), wanted.node or own_name(backend))
 
 
+def _has_synonyms(wanted: AttributeRequest) -> bool:
+    return wanted.section == "crm_config" and len(property_names(wanted.name)) > 1
+
+
+def _synonym_value(wanted: AttributeRequest, backend: Backend) -> str | None:
+    """Return the value in effect of a property with several names, or None to answer the query literally.
+
+    A query for an unset name without --default still fails, because scripts use it to find which name is configured.
+    """
+    if not _has_synonyms(wanted) or wanted.set_id or wanted.identifier:
+        return None
+    if wanted.default is None and not _pairs(wanted, backend, wanted.section):
+        return None
+    for name in property_names(wanted.name):
+        other = shallow_copy(wanted)
+        other.name = name
+        if found := _pairs(other, backend, wanted.section):
+            return found[0].get("value", "")
+    return None
+
+
 def _print(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
+    if (value := _synonym_value(wanted, backend)) is not None:
+        print_value(call, wanted.section, wanted.name, value)
+        return
     node = "" if wanted.section in _SET_TAGS else _node_name(wanted, backend)
     sections = ("status", "nodes") if wanted.section == "any" else (wanted.section,)
     for section in sections:
@@ -195,7 +222,7 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
         if wanted.section == "crm_config" and wanted.name.endswith(REPLICATION) and not wanted.identifier:
             backend.apply([_replication(wanted, found, value)])
             return
-        if found:
+        if found and not _has_synonyms(wanted):
             pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
             backend.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
             return
@@ -226,17 +253,21 @@ def _write_option(copy: WorkingCopy, wanted: AttributeRequest) -> None:
             copy.document.remove(pair)
         return
     assert wanted.value is not None
-    if found:
-        copy.document.set_attribute(found[0], "value", _new_value(found[0].get("value"), wanted.value))
-        return
+    pair = found[0] if found else _add_option(copy, wanted)
+    value = _new_value(pair.get("value"), wanted.value)
+    copy.document.set_attribute(pair, "value", value)
+    if _has_synonyms(wanted) and not has_rule(next(pair.iterancestors())):
+        update_synonyms(copy.document, {wanted.name: value})
+
+
+def _add_option(copy: WorkingCopy, wanted: AttributeRequest) -> Element:
     section = section_for(copy.document, "", wanted.section)
     set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
     content = next((e for e in children(section) if e.get("id") == set_id), None)
     if content is None:
         content = copy.document.add(section, _SET_TAGS[wanted.section], {"id": set_id})
     identifier = copy.free_id(wanted.identifier or f"{set_id}-{wanted.name}")
-    value = _new_value(None, wanted.value)
-    copy.document.add(content, "nvpair", {"id": identifier, "name": wanted.name, "value": value})
+    return copy.document.add(content, "nvpair", {"id": identifier, "name": wanted.name})
 
 
 def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:

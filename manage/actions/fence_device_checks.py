@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options, fenceable_nodes, fencing_devices
 from cib.document import Document
 from crmd.client import Client, ClientError
@@ -158,7 +159,7 @@ def _check_watchdogs(client: Client, document: Document, nodes: list[str]) -> di
 def slow_device_warnings(found: FencingTest, document: Document) -> Iterator[str]:
     """Yield a warning for each device that responds so slowly that a reboot may time out."""
     options = cluster_options(document)
-    if options.values.get("fencing-action", "reboot").lower() != "reboot":
+    if EffectiveOptions(options.values).word("fencing-action") != "reboot":
         return
     states = [each for results in found.answers.values() for each in results if each.ok and each.target]
     for device in devices_of(document, concurrent=True).devices:

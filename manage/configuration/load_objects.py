@@ -13,6 +13,8 @@ from manage.configuration.delete_objects import remove_object
 from manage.configuration.group_members import free_members
 from manage.configuration.legacy_options import upgrade_legacy_options
 from manage.configuration.object_sort_order import arrange, as_shown, key_of, keys_of
+from manage.configuration.properties import configured_properties
+from manage.configuration.property_synonyms import assigned_properties, update_synonyms
 from manage.configuration.raw_xml import put_raw
 from manage.configuration.sections import CONTAINERS, object_id
 from manage.configuration.working_copy import Loading, WorkingCopy, name_of
@@ -45,6 +47,8 @@ def load_objects(
         if method == "replace" and as_shown(elements) != elements:
             order = []
         arrange(copy.document, [*order, *map(key_of, elements)])
+        if method != "replace":
+            copy.notices += update_synonyms(copy.document, assigned_properties(things))
         copy.notices += upgrade_legacy_options(copy.document)
 
 
@@ -72,7 +76,7 @@ def replace_objects(
     An object that has no edited version is deleted. Members of groups and clones are detached first, so that the edit
     can move them between parents.
     """
-    with copy.atomic(), copy.updating_references():
+    with copy.atomic(), copy.updating_references(), _updating_synonyms(copy):
         order = keys_of(copy.root)
         former = {object_id(element): clone(element) for element in chosen}
         wanted = {name_of(thing) for thing in things}
@@ -94,7 +98,7 @@ def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) ->
     Existing objects with the same ID are replaced. `shown` lists the objects that the user was given to edit. Any of
     them that is missing from `source` is deleted.
     """
-    with copy.atomic(), copy.updating_references():
+    with copy.atomic(), copy.updating_references(), _updating_synonyms(copy):
         there = {_key(element) for element in descendants(source)}
         objects = frozenset(copy.objects())
         for element in [part for whole in shown for part in (whole, *descendants(whole)) if part in objects]:
@@ -105,6 +109,15 @@ def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) ->
                 is_one = section.tag in ("fencing-topology", "rsc_defaults", "op_defaults")
                 for element in (section,) if is_one else children(section):
                     put_raw(copy, RawXml(to_line(element)), update=True)
+
+
+@contextmanager
+def _updating_synonyms(copy: WorkingCopy) -> Iterator[None]:
+    """After the enclosed block, copy the properties that it changed to their other names."""
+    before = configured_properties(copy.root)
+    yield
+    changed = {name: value for name, value in configured_properties(copy.root).items() if before.get(name) != value}
+    copy.notices += update_synonyms(copy.document, changed)
 
 
 @contextmanager

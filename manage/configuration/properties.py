@@ -6,6 +6,7 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.configuration import cluster_options
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element
+from manage.configuration.property_synonyms import property_names
 from manage.configuration.working_copy import WorkingCopy
 
 PROPERTY_DEFAULTS = {name: option.default for name, option in OPTION_BY_NAME.items() if not option.private}
@@ -17,10 +18,8 @@ def property_value(copy: WorkingCopy, name: str) -> str | None:
 
     If the property is not set, return its default, or None if the property is unknown.
     """
-    option = OPTION_BY_NAME.get(name)
     values = configured_properties(copy.root) | cluster_options(copy.document).values
-    names = (name,) if option is None else option.names
-    return next((values[each] for each in names if each in values), PROPERTY_DEFAULTS.get(name))
+    return next((values[each] for each in property_names(name) if each in values), PROPERTY_DEFAULTS.get(name))
 
 
 def configured_properties(configuration: Element) -> dict[str, str]:

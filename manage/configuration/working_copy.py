@@ -24,6 +24,7 @@ from manage.configuration.id_index import NameIndex
 from manage.configuration.legacy_options import upgrade_legacy_options
 from manage.configuration.masked_secrets import unmask
 from manage.configuration.merge_options import merge
+from manage.configuration.property_synonyms import assigned_properties, update_synonyms
 from manage.configuration.raw_xml import put_raw
 from manage.configuration.reference_updates import ObjectScope, ReferenceUpdater, pattern_changes
 from manage.configuration.resource_references import constraints_of, rename_references
@@ -306,6 +307,10 @@ class WorkingCopy:
 
         Option sets and nodes are merged into the existing ones, value by value.
         """
+        if self.loading is None and isinstance(thing, Properties):
+            element = self._put(thing, update)
+            self.notices += update_synonyms(self.document, assigned_properties([thing]))
+            return element
         if self.loading is not None or not isinstance(thing, _NAMING_RESOURCES):
             return self._put(thing, update)
         is_new = not isinstance(thing, RawXml) and not (

@@ -5,7 +5,7 @@ import pytest
 from manage.actions.fence_device_checks import FencingTest, slow_device_warnings
 from manage.configuration.working_copy import WorkingCopy
 from stonith.messages import DeviceAnswer
-from tests.unit.crmd.stack import DEVICE, cib
+from tests.unit.crmd.stack import DEVICE, cib, option
 
 
 @pytest.mark.parametrize(
@@ -20,3 +20,9 @@ def test_slow_device_is_reported_with_a_sufficient_timeout(took_ms, given, remed
         FencingTest({"n1": (answer,)}, {}, [], [], []), WorkingCopy.from_bytes(text.encode()).document
     )
     assert [sentence.partition(f"'crm resource param {DEVICE} set ")[2] for sentence in said] == remedies
+
+
+def test_slow_reboot_is_irrelevant_with_the_older_name_of_fencing_action():
+    document = WorkingCopy.from_bytes(cib(stonith=True, options=option("stonith-action", "off")).encode()).document
+    answer = DeviceAnswer(device=DEVICE, target="n2", ok=True, text="on", took_ms=14_300)
+    assert not list(slow_device_warnings(FencingTest({"n1": (answer,)}, {}, [], [], []), document))
