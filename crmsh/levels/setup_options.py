@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
@@ -10,6 +11,7 @@ from typing import TypeVar
 from crmsh.levels.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.confirmations import FORCE, can_prompt
 from heartbeat.config.ha_cf_values import BadValue
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.ssh_logins import SshLogins, ssh_logins
 from manage.common.option_parser import REQUIRED, Option, Parsed
 from manage.common.tool_error import format_os_error
@@ -63,6 +65,13 @@ def converted(option: str, word: str, convert: Callable[[str], Value]) -> Value:
         raise CommandError(f"{option} '{word}': expected {error.expected}") from None
 
 
+def _require_access() -> None:
+    """Raise PermissionError if this user cannot set up the local node."""
+    config = NodeDirectories.from_environment().config
+    if os.geteuid() and not os.access(config if config.exists() else config.parent, os.W_OK):
+        raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(config))
+
+
 @contextmanager
 def applied(session: ShellSession, options: Parsed) -> Iterator[SshLogins]:
     """Apply the `COMMON` options for one command, and provide its ssh connections."""
@@ -71,7 +80,8 @@ def applied(session: ShellSession, options: Parsed) -> Iterator[SshLogins]:
     session.force |= options.has("force")
     session.quiet |= options.has("quiet")
     try:
-        with ssh_logins(can_prompt=can_prompt(session), use_agent=not options.has("no_agent")) as logins:
+        use_agent = not options.has("no_agent")
+        with ssh_logins(can_prompt=can_prompt(session), use_agent=use_agent, precondition=_require_access) as logins:
             yield logins
     except PermissionError as error:
         if os.geteuid() == 0:

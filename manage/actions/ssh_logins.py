@@ -9,7 +9,7 @@ import re
 import shlex
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 from msgspec import Struct
@@ -45,7 +45,8 @@ def parse_login(word: str) -> Login:
 class SshLogins:
     """Keeps one connection to each destination, so that ssh asks for each password only once."""
 
-    def __init__(self, directory: str, *, can_prompt: bool, use_agent: bool) -> None:
+    def __init__(self, directory: str, *, can_prompt: bool, use_agent: bool, precondition: Callable[[], None]) -> None:
+        self._precondition = precondition
         self._can_prompt = can_prompt
         self._used: set[Login] = set()
         self._settings = [
@@ -66,6 +67,7 @@ class SshLogins:
         prompt: bool = True,
     ) -> NodeResult:
         """Run a shell script with `given` as its standard input."""
+        self._precondition()
         self._used.add(login)
         sudo = [] if login.user in ("", "root") else ["sudo", "-n"]
         command = shlex.join([*sudo, "sh", "-c", f"echo {_BEGIN}\n{script}", "sh", *arguments])
@@ -93,11 +95,13 @@ class SshLogins:
 
 
 @contextmanager
-def ssh_logins(*, can_prompt: bool, use_agent: bool = True) -> Iterator[SshLogins]:
-    """Provide connections that are closed at the end of the `with` block."""
+def ssh_logins(
+    *, can_prompt: bool, use_agent: bool = True, precondition: Callable[[], None] = lambda: None
+) -> Iterator[SshLogins]:
+    """Provide connections that are closed at the end of the `with` block. `precondition` runs before each script."""
     # $TMPDIR may be too long for the path of a socket.
     with tempfile.TemporaryDirectory(prefix="crm-ssh-", dir="/tmp", ignore_cleanup_errors=True) as directory:
-        logins = SshLogins(directory, can_prompt=can_prompt, use_agent=use_agent)
+        logins = SshLogins(directory, can_prompt=can_prompt, use_agent=use_agent, precondition=precondition)
         try:
             yield logins
         finally:

@@ -34,3 +34,13 @@ def test_init_advises_sudo(monkeypatch, tmp_path):
     errors = io.StringIO()
     assert not run_line(ShellSession(LiveBackend(), err_stream=errors, path=[LEVEL]), "cluster init -y")
     assert "with sudo" in errors.getvalue()
+
+
+@pytest.mark.slow
+def test_join_advises_sudo_before_it_logs_in(monkeypatch):
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(os, "access", lambda *_: False)
+    monkeypatch.setattr("manage.actions.ssh_logins.run_process", lambda *_, **__: pytest.fail("ssh was used"))
+    errors = io.StringIO()
+    assert not run_line(ShellSession(LiveBackend(), err_stream=errors, path=[LEVEL]), "cluster join -y -c n1")
+    assert "with sudo" in errors.getvalue()
