@@ -79,6 +79,7 @@ PREFERENCES = {
     "sanitize-rule": Preference(
         "report.sanitize_rule", "", (), "patterns of further parameter names that 'crm report' masks"
     ),
+    "no-ssh": Preference("core.no_ssh", "no", _BOOLEAN, "never use ssh to reach other machines"),
     "add-quotes": Preference(
         "core.add_quotes", "yes", _BOOLEAN, "treat a command-line argument that contains spaces as one word"
     ),

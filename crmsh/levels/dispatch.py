@@ -22,6 +22,7 @@ from crmsh.levels.dry_run import has_side_effects, refuse_in_trial, run_dry, run
 from crmsh.levels.root import LEVEL as ROOT
 from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.ssh_policy import ssh_policy
 from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.language.keywords import OBJECT_WORDS
 from manage.language.paste_errors import line_start_hint
@@ -47,7 +48,8 @@ def run_line(session: ShellSession, line: str) -> bool:
 def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     """Call `run`, report any error without ending the session, and return whether it succeeded."""
     try:
-        run()
+        with ssh_policy(forbidden=session.preference("no-ssh") == "yes"):
+            run()
     except (Quit, BrokenPipeError):
         raise
     except UnbalancedQuote as error:

@@ -24,6 +24,7 @@ from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import Backend, BackendError, FileBackend
+from manage.common.ssh_policy import ssh_refusal
 
 CONNECT_S_MAX = 10
 _REFUSED = 255
@@ -90,6 +91,10 @@ def run_on(
 
     `given` is the standard input. Set `by_ssh` if the command stops the cluster services or must outlive them.
     """
+    if by_ssh and (refusal := ssh_refusal()) and not all(map(is_local_node, nodes)):
+        # Stopping only the local node would cause a failover instead of a cluster shutdown.
+        text = f"nothing was done, because {refusal}: run the command locally on each node"
+        return [NodeResult(node, _REFUSED, "", text, reached=is_local_node(node)) for node in nodes]
     with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         return list(pool.map(lambda node: _run_with_fallback(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
 
@@ -148,6 +153,8 @@ def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> N
 
 def run_process(node: str, command: Sequence[str], timeout_s: float, given: bytes, *, is_ssh: bool) -> NodeResult:
     """Run a local process, which may be ssh, and return its outcome as the result for `node`."""
+    if is_ssh and (refusal := ssh_refusal()):
+        return NodeResult(node, _REFUSED, "", refusal, reached=False)
     try:
         done = subprocess.run(command, input=given, capture_output=True, timeout=timeout_s, check=False)
     except FileNotFoundError as error:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import subprocess
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -86,8 +85,8 @@ class SshLogins:
     def close(self) -> None:
         """Close all connections."""
         for login in self._used:
-            with suppress(OSError, subprocess.TimeoutExpired):
-                subprocess.run(self._ssh(login, "-Oexit"), capture_output=True, timeout=CONNECT_S_MAX, check=False)
+            with suppress(OSError):
+                run_process(login.host, self._ssh(login, "-Oexit"), CONNECT_S_MAX, b"", is_ssh=True)
 
     def _ssh(self, login: Login, *options: str) -> list[str]:
         user = ["-l", login.user] if login.user else []

@@ -14,6 +14,7 @@ from typing import BinaryIO
 from ipc import exit_codes
 from manage.actions.run_on_nodes import ClusterTransportUnavailable, over_ssh, through_cluster
 from manage.common.durations import human_duration
+from manage.common.ssh_policy import ssh_refusal
 from manage.common.tool_error import Failure
 from manage.history.log_locations import unpack
 from manage.report.report_options import ReportRequest
@@ -87,6 +88,8 @@ def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str
         with suppress(ClusterTransportUnavailable):
             ran = through_cluster(node, _command(request), NODE_S_MAX, b"", file)
             return ran.code, ran.err
+    if refusal := ssh_refusal():
+        return exit_codes.UNAVAILABLE, refusal
     done = subprocess.run(
         over_ssh(node, _command(request), request.user, request.ssh_options),
         stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, timeout=NODE_S_MAX, check=False,

@@ -1,0 +1,38 @@
+"""The option core.no_ssh."""
+
+import subprocess
+
+import pytest
+
+from manage.actions.run_on_nodes import run_on
+from manage.actions.ssh_logins import Login, ssh_logins
+from manage.common.ssh_policy import ssh_policy, ssh_refusal
+from tests.unit.crmsh.samples import TWO_NODES
+from tests.unit.crmsh.shell import run
+
+
+@pytest.fixture(autouse=True)
+def no_programs(monkeypatch, tmp_path):
+    for name in ("CONFIG", "STATE", "RUN", "LOG"):
+        monkeypatch.setenv(f"PACEKEEPER_{name}_DIR", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(subprocess, "run", lambda command, **_: pytest.fail(f"{command} was run"))
+
+
+@pytest.mark.parametrize("line", ["cluster run true n2", "cluster stop n2", "report -n n2"])
+def test_commands_name_the_option_instead_of_starting_ssh(tmp_path, line):
+    (cib := tmp_path / "cib.xml").write_text(TWO_NODES)
+    ran = run(cib, "options no-ssh yes", line)
+    assert ran.failed
+    assert "core.no_ssh" in ran.err
+    assert not ssh_refusal()
+
+
+def test_command_that_needs_ssh_for_one_node_runs_on_none():
+    with ssh_policy(forbidden=True):
+        assert all(ran.code for ran in run_on(["localhost", "n2"], ["true"], 1, by_ssh=True))
+
+
+def test_setup_does_not_log_in():
+    with ssh_policy(forbidden=True), ssh_logins(can_prompt=False) as logins:
+        assert "core.no_ssh" in logins.run(Login("n2"), "true").err
