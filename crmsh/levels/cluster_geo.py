@@ -16,10 +16,10 @@ from heartbeat.ip_addresses import canonical_address, is_ipv6, is_loopback, pars
 from host.joining.host_facts import addresses_of
 from ipc.system.linux_distribution import this_family
 from manage.actions import booth_files
-from manage.actions.booth_files import COMMAND_S, CONF, UNIT, BoothFiles, require_success
+from manage.actions.booth_files import COMMAND_S, CONF, UNIT, BoothFiles
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.node_addresses import has_address
-from manage.actions.run_on_nodes import put_file, run_on
+from manage.actions.run_on_nodes import put_file, require_success, run_on
 from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.common.option_parser import REQUIRED, Option, Parsed, named_values, parse
 from manage.configuration.working_copy import WorkingCopy

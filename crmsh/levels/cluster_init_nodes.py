@@ -17,6 +17,15 @@ from manage.actions.ssh_logins import Login, SshLogins, parse_login
 _JOIN_S = 3600.0
 
 
+def remote_setup(logins: SshLogins, login: Login) -> MachineSetup:
+    """Return the result of `crm cluster info` on another machine."""
+    answer = logins.output(login, "run this version of Pacekeeper", "pacekeeper crm --json cluster info")
+    try:
+        return msgspec.json.decode(answer, type=MachineSetup)
+    except msgspec.DecodeError as error:
+        raise CommandError(f"{login.host}: unexpected output of 'crm cluster info': {error}") from None
+
+
 def check(session: ShellSession, logins: SshLogins, values: Sequence[str]) -> dict[str, Login]:
     """Check that the machines are reachable and free to join. Return their logins by node name."""
     wanted = [converted("-N", word, parse_login) for value in values for word in value.replace(";", " ").split()]
@@ -24,11 +33,7 @@ def check(session: ShellSession, logins: SshLogins, values: Sequence[str]) -> di
     for login in wanted:
         if is_this_machine(login.host):
             continue
-        answer = logins.output(login, "run this version of Pacekeeper", "pacekeeper crm --json cluster info")
-        try:
-            setup = msgspec.json.decode(answer, type=MachineSetup)
-        except msgspec.DecodeError as error:
-            raise CommandError(f"{login.host}: unexpected output of 'crm cluster info': {error}") from None
+        setup = remote_setup(logins, login)
         if setup.node in (*found, os.uname().nodename):
             raise CommandError(f"-N '{login.host}': the host name {setup.node} occurs twice: expected unique names")
         if setup.state in ("running", "remote"):

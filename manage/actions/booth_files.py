@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
-from manage.actions.run_on_nodes import NodeResult, command_error_text, put_file, run_on
+from manage.actions.run_on_nodes import put_file, require_success, run_on
 from manage.actions.ssh_logins import Login, SshLogins
 from manage.common.tool_error import Failure
 
@@ -94,9 +94,3 @@ def install(nodes: Sequence[str], files: BoothFiles) -> None:
     for path, content in files.contents.items():
         results = put_file(nodes, path, content, 0o644 if path == CONF else 0o600, COMMAND_S)
         require_success(f"cannot write {path}: fix the cause and repeat the command", results)
-
-
-def require_success(text: str, results: Iterable[NodeResult]) -> None:
-    """Raise Failure with `text` and each node's error if a command failed on any node."""
-    if failed := tuple(f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code):
-        raise Failure(exit_codes.ERROR, text, failed)

@@ -9,7 +9,7 @@ import io
 import os
 import shlex
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import BinaryIO
 
@@ -25,6 +25,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.ssh_policy import ssh_refusal
+from manage.common.tool_error import Failure
 
 CONNECT_S_MAX = 10
 _REFUSED = 255
@@ -55,6 +56,12 @@ class NodeResult(Struct, frozen=True):
 def command_error_text(ran: NodeResult) -> str:
     """Return a failed command's error output as one line, or its exit code if there was none."""
     return " ".join(ran.err.split()) or f"exit code {ran.code}"
+
+
+def require_success(text: str, results: Iterable[NodeResult]) -> None:
+    """Raise Failure with `text` and each node's error if a command failed on any node."""
+    if failed := tuple(f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code):
+        raise Failure(exit_codes.ERROR, text, failed)
 
 
 def is_local_node(node: str) -> bool:
