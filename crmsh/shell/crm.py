@@ -185,6 +185,8 @@ def _cache() -> str:
 
 def _open_session(given: Parsed) -> ShellSession:
     """Create a session from the command line and the saved preferences. Raise UsageError for an invalid option."""
+    if given.has("cib") and not given.get("cib").strip():
+        raise UsageError("-c needs the name of a shadow CIB, or 'live'")
     display = given.get("display")
     if display and display not in DISPLAYS:
         raise UsageError(f"unknown display '{display}': expected {', '.join(DISPLAYS)}")

@@ -255,3 +255,9 @@ def test_typed_ahead_command_does_not_answer_a_prompt() -> None:
     assert "Please answer y or n" in err.getvalue()
     session.ask = lambda _: ""
     assert not session.confirm("Commit?")
+
+
+@pytest.mark.parametrize("name", ["", " "])
+def test_blank_shadow_name_is_rejected(shell: Shell, cib: Path, name: str) -> None:
+    assert shell("-c", name, stdin="configure property maintenance-mode=true")[0] == 2
+    assert cib.read_text() == TWO_NODES
