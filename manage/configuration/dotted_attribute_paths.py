@@ -24,7 +24,9 @@ def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
     Raises LanguageError.
     """
     element, words = _longest_id(copy, path)
-    if element is None or not words:
+    if element is None and "." in path:
+        raise LanguageError("set", f"there is no object '{path.partition('.')[0]}'")
+    if element is None:
         raise LanguageError("set", f"'{path}' is not ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME")
     found = _own_values(element, ".".join(words)) or _operation_values(element, words)
     if len(found) > 1:

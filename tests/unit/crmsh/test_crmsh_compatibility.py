@@ -51,7 +51,12 @@ def test_accepted_forms(cib, line, shown):
 
 @pytest.mark.parametrize(
     ("path", "error"),
-    [("s.monitor.interval", "intervals 60s, 5s"), ("s.monitor.5.timout", "has no"), ("t.fake", "matches 2 values")],
+    [
+        ("s.monitor.interval", "intervals 60s, 5s"),
+        ("s.monitor.5.timout", "has no"),
+        ("t.fake", "matches 2 values"),
+        ("u.fake", "no object 'u'"),
+    ],
 )
 def test_set_rejects_ambiguous_and_unknown_paths(cib, path, error):
     before = run(cib, MONITORED, "configure primitive t Dummy params rule #uname eq alpha fake=1 params fake=2").cib
