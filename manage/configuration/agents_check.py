@@ -38,7 +38,7 @@ _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
 CLUSTER_SUPPLIED_PARAMETERS = frozenset({"action", "port", "plug", "nodename"})
 """Required fence agent parameters that the cluster supplies itself."""
 SHORT_TIMEOUT = "agent.timeout.short"
-"""The code for an explicit timeout below the agent's advice. It is usually deliberate, so the shell omits it."""
+"""The code for an explicit timeout below the agent's advice. It is usually deliberate, so the shell does not warn."""
 _TARGET_PARAMETERS = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
 _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
@@ -121,7 +121,7 @@ def _check_agent(
     reports = [] if in_bundle else units.warnings_for(element.get("id", ""), standard, kind)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
-        reports += _short_timeouts(element, metadata) if timeouts else []
+        reports += short_timeouts(element, metadata) if timeouts else []
     if standard == "ocf":
         unknown = _unknown_operations(copy, element, source, metadata)
         reports += as_warnings(unknown) if in_bundle else unknown  # The image may have another version of the agent.
@@ -155,7 +155,7 @@ def as_warnings(reports: list[Report]) -> list[Report]:
     return [Report(each.code, "warning", each.text, each.element, each.id) for each in reports]
 
 
-def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
+def short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
     """Return a warning for each operation whose timeout is shorter than the agent recommends."""
     advised: dict[str, str] = {}
     for action in metadata.actions:

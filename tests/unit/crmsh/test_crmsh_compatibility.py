@@ -134,3 +134,10 @@ def test_connection_cannot_be_ordered_after_a_resource_on_its_own_node(line, nod
     copy = WorkingCopy(root)
     copy.enter(line)
     assert [each.code for each in check_for_cluster(copy, None, dict)] == (["remote.order"] if node == "far" else [])
+
+
+def test_short_timeout_is_mentioned_once_on_a_terminal():
+    copy = edited(f"{STATEFUL} op start timeout=1s")
+    (found,) = default_hints(copy, verbose=True)
+    assert "the start timeout is 1s" in found
+    assert not [*default_hints(copy, verbose=False), *default_hints(WorkingCopy(copy.cib), verbose=True)]
