@@ -10,7 +10,12 @@ from ipc.system.linux_distribution import this_family
 
 SETTINGS = f"{this_family().settings}/sbd"
 AGENT = "fence_sbd"
-SHARED = ("SBD_DEVICE", "SBD_PACEMAKER", "SBD_SYNC_RESOURCE_STARTUP", "SBD_STARTMODE", "SBD_TIMEOUT_ACTION")
+START_DELAY = "SBD_DELAY_START"
+TIMING = "PACEKEEPER_SBD_TIMING"
+NO_DELAY_FILE = "/run/pacekeeper-sbd.env"
+SKIP_START_DELAY = f"echo {START_DELAY}=no >{NO_DELAY_FILE}"
+"""A shell command that suspends the automatic start delay until the next boot."""
+SHARED = ("SBD_DEVICE", "SBD_PACEMAKER", "SBD_SYNC_RESOURCE_STARTUP", "SBD_STARTMODE", "SBD_TIMEOUT_ACTION", TIMING)
 """The settings that are the same on all nodes. SBD_OPTS is not among them, because it can contain the node's name."""
 _CRASHDUMP_OPTION = re.compile(r"(?:^|\s+)-C\s*([0-9]{1,9})\b")
 
@@ -46,6 +51,11 @@ def with_settings(text: str, values: Mapping[str, str]) -> str:
 def disks_of(settings: Mapping[str, str]) -> tuple[str, ...]:
     """Return the disks listed in SBD_DEVICE."""
     return tuple(filter(None, settings.get("SBD_DEVICE", "").split(";")))
+
+
+def has_automatic_timing(settings: Mapping[str, str]) -> bool:
+    """Return whether Pacekeeper maintains the start delay, the fencing delays and the fencing timeout."""
+    return settings.get(TIMING) == "auto"
 
 
 def timeouts_in(dump: str) -> dict[str, int]:

@@ -50,6 +50,7 @@ if TYPE_CHECKING:
         fencing_wizard,
         key_rotation,
         node_removal,
+        sbd_timing,
     )
     from crmsh.shell import value_completion
     from host.corosync import local_corosync as corosync_here
@@ -80,6 +81,7 @@ else:
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.key_rotation")
     node_removal = on_demand("crmsh.levels.node_removal")
+    sbd_timing = on_demand("crmsh.levels.sbd_timing")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 COMMAND_TIMEOUT_S = 300
@@ -204,6 +206,16 @@ def _serialized(name: str, command: Run, only_with: str = "") -> Run:
 
     def run(session: ShellSession, arguments: list[str]) -> None:
         with cluster_lock.locked(session, name) if not only_with or only_with in arguments else nullcontext():
+            command(session, arguments)
+
+    return run
+
+
+def _with_sbd_timing(command: Run) -> Run:
+    """Wrap a command that may change the nodes, the tiebreaker or the deadtime, so that the SBD delays follow."""
+
+    def run(session: ShellSession, arguments: list[str]) -> None:
+        with sbd_timing.updating(session):
             command(session, arguments)
 
     return run
@@ -380,14 +392,15 @@ LEVEL = Level(
     name="cluster",
     summary="set up, start, stop and check the cluster",
     commands=commands(
-        Command("init", cluster_init.init,
+        Command("init", _with_sbd_timing(cluster_init.init),
                 "init [-y] [-F] [-n NAME] [-i NETWORK]… [-N HOST]… [OPTION…] [STAGE]",
                 "create a new cluster on this machine", complete=cluster_init_options.complete,
                 example="init -y -n shop -i eth0"),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
                 "invite a new node and print its join command", arguments=("--remote|--guest|--valid|--withdraw",),
                 repeat=True, example="add n3"),
-        Command("join", cluster_join.join, "join [-y] [OPTION…] {ADDRESS TOKEN|--token-file FILE|-c HOST}",
+        Command("join", _with_sbd_timing(cluster_join.join),
+                "join [-y] [OPTION…] {ADDRESS TOKEN|--token-file FILE|-c HOST}",
                 "join this machine to an existing cluster", example='join 10.0.0.1 "$TOKEN"'),
         Command("info", cluster_info.info, "info", "show which cluster this machine belongs to", maximum=0,
                 example="info"),
@@ -407,7 +420,7 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",
                 arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", _serialized("remove", node_removal.remove),
+        Command("remove", _with_sbd_timing(_serialized("remove", node_removal.remove)),
                 "remove [-F] [-y] {[--if-needed] NODE…|--qdevice}",
                 "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3"),
@@ -418,7 +431,8 @@ LEVEL = Level(
         Command("adopt", cluster_adopt.adopt, "adopt [--keep-corosync | --back] [-y]",
                 "migrate a running cluster from Pacemaker or Heartbeat", maximum=1,
                 arguments=("--keep-corosync|--back",), changes=True, example="adopt"),
-        Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]", "show or change the cluster stack",
+        Command("engine", _with_sbd_timing(cluster_engine.engine),
+                "engine [heartbeat|corosync] [-y]", "show or change the cluster stack",
                 arguments=("heartbeat|corosync",), changes=True, example="engine corosync"),
         Command("backup", cluster_backup.backup, "backup FILE", "back up the cluster's configuration and keys",
                 arguments=("file",), example="backup /root/cluster.tar.gz"),
@@ -429,7 +443,8 @@ LEVEL = Level(
         Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
                 "replace the cluster's authentication key without downtime", maximum=1, changes=True,
                 arguments=("--remote",), example="rotate-key"),
-        Command("timing", _serialized("timing", cluster_timing.timing, "set"), "timing [set [DEADTIME] | off]",
+        Command("timing", _with_sbd_timing(_serialized("timing", cluster_timing.timing, "set")),
+                "timing [set [DEADTIME] | off]",
                 "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
         Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,
                 example="check"),

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import os
 
-from crmsh.levels import sbd_changes, sbd_diskless, sbd_live
+from crmsh.levels import sbd_changes, sbd_diskless, sbd_live, sbd_timing
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from host.joining import node_service_control
 from ipc.system.linux_distribution import this_family
-from manage.actions import sbd_fence_devices, watchdog_devices
+from manage.actions import sbd_fence_devices, sbd_profile, watchdog_devices
 from manage.actions.edit_configuration import read_copy
-from manage.actions.sbd import DEFAULTS, PACKAGES, SbdDaemon, query_sbd_daemons
+from manage.actions.sbd import PACKAGES, SbdDaemon, query_sbd_daemons
 from manage.actions.shared_disks import device_path, outputs, split_disks
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE
 from manage.common.option_parser import REQUIRED, Option, Parsed
@@ -45,7 +45,8 @@ def _watchdog(options: Parsed) -> tuple[str, str]:
 
 
 def _request(options: Parsed) -> sbd_changes.Request:
-    return sbd_changes.Request(split_disks(options.all("sbd_device")), watchdog=_watchdog(options)[0])
+    disks, watchdog = split_disks(options.all("sbd_device")), _watchdog(options)[0]
+    return sbd_changes.Request(disks, watchdog=watchdog, initial_timeouts=sbd_profile.initial_timeouts())
 
 
 def _diskless_devices(options: Parsed, nodes: list[str]) -> dict[str, str]:
@@ -112,12 +113,8 @@ def _set_up_disks(session: ShellSession, options: Parsed, nodes: list[str]) -> N
     if sharing := sbd_changes.sharing_watchdog(daemons, request.watchdog):
         sbd_diskless.disable(session, sharing)
     sbd_changes.apply_now(session, plan, enables_fencing=True)
-    session.info("unlike crmsh, the setup adds no start or fencing delays: see 'crm help manual differences'")
-    if plan.timeouts == DEFAULTS:
-        session.info(
-            f"a node resets itself after {DEFAULTS['watchdog']} s without disk access. For multipath or iSCSI, or to "
-            "match crmsh, run 'crm sbd configure watchdog-timeout=15'"
-        )
+    sbd_timing.enable(session, daemons)
+    wait_until_idle(session)
 
 
 def _set_up_diskless(session: ShellSession, options: Parsed, nodes: list[str]) -> None:

@@ -120,6 +120,7 @@ def _show(session: ShellSession, parts: list[str]) -> None:
             copy = read_copy(session.backend)
             values = {name: property_value(copy, name) for name in _PROPERTIES}
             session.report(SbdStatus(properties=values), "\n".join(f"{name}={value}" for name, value in values.items()))
+    sbd_health.warn_about_settings(session, watchers)
 
 
 # --- commands that make changes
@@ -201,7 +202,9 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
         return
     can_prompt(session)
     if not session.confirm("Disable SBD fencing on all nodes?"):
-        raise CommandError("nothing was changed: confirm at the prompt, or use -y")
+        obstacle = sbd_live.obstacle(session)
+        details = (f"  sbd would keep running until each node is stopped, because {obstacle}.",) if obstacle else ()
+        raise CommandError("nothing was changed: confirm at the prompt, or use -y", details)
     sbd_changes.remove(session, nodes, stops_daemons=not sbd_live.obstacle(session))
     if cluster_options(session.backend.parsed()).watchdog_timeout_ms:
         session.info(

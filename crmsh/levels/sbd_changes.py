@@ -14,7 +14,7 @@ from functools import partial
 
 from msgspec import Struct
 
-from crmsh.levels import sbd_diskless, sbd_live
+from crmsh.levels import sbd_diskless, sbd_live, sbd_timing
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
@@ -30,6 +30,7 @@ from manage.actions.sbd import (
     DEFAULTS,
     SbdDaemon,
     configured_disks,
+    longest_wait,
     query_sbd_daemons,
     read_slots,
     read_timeouts,
@@ -66,6 +67,8 @@ class Request(Struct, frozen=True):
     watchdog: str = ""
     crashdump_s: int | None = None
     """The watchdog timeout during a crash dump, or 0 to reset without a dump."""
+    initial_timeouts: dict[str, int] = {}
+    """The timeouts to use instead of sbd's defaults if no disk has a header yet."""
 
 
 class Plan(Struct, frozen=True):
@@ -78,6 +81,7 @@ class Plan(Struct, frozen=True):
     """The disks that need a new header."""
     to_erase: list[str]
     """The disks in `to_write` that are not yet SBD disks of this cluster."""
+    previous_msgwait_s: int
 
     @property
     def nodes(self) -> list[str]:
@@ -135,7 +139,7 @@ def plan(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> P
         raise CommandError(f"sbd requires 1 to {DISKS_MAX} disks: {advice}")
     shared_disks.require_disks(nodes, disks)
     headers = read_timeouts(reader_of(nodes), dict.fromkeys([*before, *disks]))
-    timeouts = _timeouts(request, daemons, next(filter(None, headers.values()), DEFAULTS))
+    timeouts = _timeouts(request, daemons, next(filter(None, headers.values()), request.initial_timeouts or DEFAULTS))
     to_write = [disk for disk in disks if not timeouts.items() <= headers[disk].items()]
     new = [disk for disk in disks if disk not in before or not headers[disk]]
     for disk in new:
@@ -147,7 +151,7 @@ def plan(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> P
             raise CommandError(f"{text}: use -F if those nodes no longer use the disk")
     if request.crashdump_s:
         _require_crashdump_support(nodes)
-    return Plan(request, daemons, timeouts, to_write, [disk for disk in new if disk in to_write])
+    return Plan(request, daemons, timeouts, to_write, [disk for disk in new if disk in to_write], longest_wait(headers))
 
 
 def _timeouts(request: Request, daemons: list[SbdDaemon], current: Mapping[str, int]) -> dict[str, int]:
@@ -207,6 +211,8 @@ def change(session: ShellSession, daemons: list[SbdDaemon], request: Request) ->
         session.out("No change in SBD configuration")
     else:
         apply_now(session, planned)
+    if not _is_cluster_stopped(session):
+        sbd_timing.update(session, planned.previous_msgwait_s)
 
 
 def _is_in_effect(planned: Plan) -> bool:
@@ -380,6 +386,7 @@ def _report_failures(session: ShellSession, problems: dict[str, str], text: str)
 def remove(session: ShellSession, nodes: list[str], *, stops_daemons: bool) -> None:
     """Delete the SBD fence devices, and remove the disks from every node's settings."""
     fencing = list(sbd_devices(read_copy(session.backend)))
+    sbd_timing.disable(session, nodes)
     # Delete the fence devices before the nodes stop watching the disks.
     edit(session.backend, lambda copy: copy.delete(fencing, force=True) if fencing else None, session.force)
     if fencing:

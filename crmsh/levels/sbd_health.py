@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping
+from itertools import chain
 
 from cib.configuration import cluster_options
-from crmsh.levels import sbd_changes, sbd_diskless
+from crmsh.levels import sbd_changes, sbd_diskless, sbd_timing
 from crmsh.levels.cluster_lock import locked
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import require_live_cib, with_confirmation_flags
 from crmsh.levels.dispatch import check_skill_level
 from crmsh.levels.sbd_changes import Request, cluster_nodes, query_all
+from crmsh.levels.sbd_timing import FIX
 from manage.actions import sbd_fence_devices
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import find_resource, get_parameter
@@ -29,11 +31,13 @@ from manage.actions.sbd import (
 )
 from manage.actions.sbd_fence_devices import is_stopped, power_timeout, sbd_devices
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE, check_fencing_watchdogs
+from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.configuration.working_copy import WorkingCopy
 from stonith.sbd import (
     SETTINGS,
     SHARED,
+    START_DELAY,
     crashdump_timeout,
     shortest_msgwait,
 )
@@ -41,7 +45,6 @@ from stonith.sbd import (
 Headers = Mapping[str, Mapping[str, int]]
 """The timeouts on each disk."""
 _DISABLED = "fencing is disabled: run 'crm configure property fencing-enabled=true'"
-_FIX = "run 'crm cluster health sbd --fix'"
 
 
 @with_confirmation_flags
@@ -68,7 +71,7 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     for text in problems:
         session.error(text)
     if problems or not is_safe:
-        raise CommandError("SBD fencing is not reliable: see the errors above")
+        raise CommandError("the SBD check failed: see the errors above")
     session.out("SBD: Check sbd timeout configuration: OK")
 
 
@@ -80,7 +83,7 @@ def _watchdog_problems(session: ShellSession, nodes: list[str], *, fix: bool) ->
         return [_DISABLED]
     if not options.watchdog_timeout_ms:
         if not fix:
-            return [f"{sbd_diskless.PROPERTY} is not set, so the watchdogs are not used for fencing: {_FIX}"]
+            return [f"{sbd_diskless.PROPERTY} is not set, so the watchdogs are not used for fencing: {FIX}"]
         sbd_diskless.enable(session, nodes)
         session.info(f"watchdog fencing was enabled with {sbd_diskless.PROPERTY}=-1")
         wait_until_idle(session)
@@ -112,6 +115,7 @@ def _fix(session: ShellSession, daemons: list[SbdDaemon]) -> None:
     if _dumps_without_watchdog(read_copy(session.backend), daemons):
         edit(session.backend, lambda copy: sbd_fence_devices.set_on_all(copy, "crashdump", ""))
         session.info("the crashdump parameter was removed from the SBD fence devices")
+    sbd_timing.update(session)
 
 
 def _dumps_without_watchdog(copy: WorkingCopy, daemons: list[SbdDaemon]) -> bool:
@@ -127,8 +131,8 @@ def _gaps(session: ShellSession, daemons: list[SbdDaemon], headers: Headers) -> 
     copy, reached = read_copy(session.backend), [each for each in daemons if not each.problem]
     nodes = [each.node for each in reached]
     yield from (f"{each.node} could not be checked: {each.problem}" for each in daemons if each.problem)
-    for name in (*SHARED, "SBD_DELAY_START"):
-        if len({each.settings.get(name) for each in reached}) > 1:
+    for name in (*SHARED, START_DELAY):
+        if len({each.settings.get(name, "") for each in reached}) > 1:
             values = ", ".join(f"'{each.settings.get(name, '')}' on {each.node}" for each in reached)
             yield f"{name} differs between the nodes ({values}): correct {SETTINGS}"
     for disk, found in headers.items():
@@ -139,18 +143,35 @@ def _gaps(session: ShellSession, daemons: list[SbdDaemon], headers: Headers) -> 
     if all(is_stopped(copy, name) for name in sbd_devices(copy)):
         yield "no SBD fence device is enabled"
     if sbd_fence_devices.is_fencing_timeout_short(copy, longest_wait(headers)):
-        yield f"fencing times out before an SBD message counts as delivered: {_FIX}"
+        yield f"fencing times out before an SBD message counts as delivered: {FIX}"
     if _dumps_without_watchdog(copy, reached):
-        yield f"fencing requests a crash dump, but crashdump-watchdog-timeout is not set: {_FIX}"
+        yield f"fencing requests a crash dump, but crashdump-watchdog-timeout is not set: {FIX}"
+    yield from sbd_timing.outdated(session, daemons, longest_wait(headers))
+
+
+def warn_about_settings(session: ShellSession, daemons: list[SbdDaemon]) -> None:
+    """Print the problems of the SBD settings as warnings, which do not affect the exit status."""
+    if disks := configured_disks(daemons):
+        headers = read_timeouts(reader_of([each.node for each in daemons]), disks)
+        try:
+            for text in chain(_msgwait_problems(daemons, headers), _gaps(session, daemons, headers)):
+                session.warning(text)
+        except Failure as error:
+            session.warning(f"the SBD settings could not be checked: {error.text}")
+
+
+def _msgwait_problems(daemons: list[SbdDaemon], headers: Headers) -> list[str]:
+    return [
+        f"msgwait on {disk} is {headers[disk]['msgwait']} s, but a node may take {needed} s to reset: {FIX}"
+        for disk, needed in _short_waits(daemons, headers).items()
+    ]
 
 
 def report_problems(session: ShellSession, daemons: list[SbdDaemon], headers: Headers) -> bool:
     """Report problems with the SBD setup. Return False if fencing would fail or would falsely report success."""
-    short = _short_waits(daemons, headers)
-    for disk, needed in short.items():
-        session.error(
-            f"msgwait on {disk} is {headers[disk]['msgwait']} s, but a node may take {needed} s to reset: {_FIX}"
-        )
+    short = _msgwait_problems(daemons, headers)
+    for text in short:
+        session.error(text)
     return _check_fence_devices(session, daemons, headers) and not short
 
 

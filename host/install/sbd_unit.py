@@ -8,6 +8,7 @@ from heartbeat import systemd_unit
 from heartbeat.messages import Engine
 from host.install.errors import InstallError
 from host.install.system_files import write
+from stonith.sbd import NO_DELAY_FILE, SKIP_START_DELAY
 
 DROP_IN = Path("/etc/systemd/system/sbd.service.d/heartbeat.conf")
 TEXTS: dict[Engine, str] = {
@@ -25,6 +26,19 @@ Before=heartbeat.service
 }
 REQUIRED = ["add-requires", "heartbeat.service", "sbd.service"]
 """The systemctl arguments that make the node's unit require sbd."""
+START_DELAY_DROP_IN = DROP_IN.with_name("sbd_delay_start.conf")
+_START_S_DEFAULT = 90
+
+
+def start_delay_text(delay_s: int) -> str:
+    """Return the drop-in for a start delay of `delay_s` seconds."""
+    return f"""\
+# Allow for SBD_DELAY_START, and apply that delay only to the first start after a boot.
+[Service]
+TimeoutStartSec={max(_START_S_DEFAULT, delay_s * 6 // 5)}
+EnvironmentFile=-{NO_DELAY_FILE}
+ExecStartPost=-/bin/sh -c '{SKIP_START_DELAY}'
+"""
 
 
 def bind_to_node(engine: Engine) -> None:

@@ -13,7 +13,7 @@ from manage.actions import watchdog_devices
 from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.shared_disks import outputs
 from manage.common.tool_error import Failure
-from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
+from stonith.sbd import SETTINGS, SKIP_START_DELAY, disks_of, read_settings, timeouts_in
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
 """The `sbd create` option for each timeout in the disk header."""
@@ -101,6 +101,7 @@ def stop_daemons(nodes: Sequence[str]) -> None:
 
 def start_daemons(nodes: Sequence[str], disks: Sequence[str]) -> None:
     """Start sbd, and check that it watches exactly `disks`. Raises Failure."""
+    outputs(nodes, ["sh", "-c", SKIP_START_DELAY], "suspend the start delay of sbd")
     for node in nodes:  # Daemons that start together can compete for one free slot.
         outputs([node], _START, "start sbd: run 'journalctl -u sbd' on the node for the reason", _START_S_MAX)
     deadline = time.monotonic() + _TIMEOUT_S  # The unit is active as soon as most of the disks are watched.

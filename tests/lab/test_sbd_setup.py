@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.debian_site import Site, cluster, join_line, machines
+from tests.lab.debian_site import DEADTIME_S, Site, cluster, join_line, machines
 from tests.manual import block
 
 pytestmark = [
@@ -51,7 +51,7 @@ def substitute(site: Site, path: str, script: str) -> None:
         site.do(f"rm -f {path}; install -D /dev/stdin {path}", name, stdin=f"#!/bin/sh\n{script}\n")
 
 
-@pytest.mark.long(seconds=120, watches=(*WATCHES, "host/joining/sbd_join.py"))
+@pytest.mark.long(seconds=120, watches=(*WATCHES, "crmsh/levels/sbd_timing.py", "host/joining/sbd_join.py"))
 def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> None:
     with machines(units=UNITS) as site:
         site.everywhere(HARMLESS)
@@ -77,6 +77,8 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert "sbd" not in site.do("systemctl show -p Requires heartbeat", "node2")
         site.do(repaired, "node2")
         assert "node2 is a member" in join()
+        assert "pcmk_delay_max=30s" in site.do("crm configure show fencing-sbd")
+        assert f'SBD_DELAY_START="{DEADTIME_S + 30 + 60}"' in site.do("cat /etc/default/sbd", "node2")
         site.configure("primitive job ocf:lab:Logged params lab=/lab\n")
         site.wait_running("job")
         daemons = site.everywhere("systemctl show -p MainPID heartbeat")
@@ -93,6 +95,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert site.everywhere("systemctl show -p MainPID heartbeat") == daemons
 
         site.do("crm -F cluster remove node2")
+        assert "pcmk_delay_max" not in site.do("crm configure show fencing-sbd")
         site.says("systemctl is-active sbd", "inactive", on="node2")
         site.do("rm /dev/two; sed -i /^SBD_DEVICE/d /etc/default/sbd", "node2")
         assert "the join cannot be forced" in join("-F")

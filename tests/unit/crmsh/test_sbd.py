@@ -9,10 +9,13 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels import sbd as level
-from crmsh.levels import sbd_changes
+from crmsh.levels import sbd_changes, sbd_timing
 from crmsh.levels.command_framework import ShellSession
 from manage.actions import sbd
+from manage.actions.sbd_delays import Layout
+from manage.actions.sbd_profile import initial_timeouts
 from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 from stonith.sbd import read_settings
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
@@ -49,9 +52,10 @@ FENCING = """\
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Two nodes that share the disks one and two, with sbd installed as Debian has it."""
     monkeypatch.setenv("MACHINES", str(tmp_path))
-    for module in (sbd, level, sbd_changes):
+    for module in (sbd, level, sbd_changes, sbd_timing):
         monkeypatch.setattr(module, "SETTINGS", str(tmp_path / "default/sbd"))
     monkeypatch.setattr(sbd_changes.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
+    monkeypatch.setattr(sbd_changes.sbd_unit, "START_DELAY_DROP_IN", tmp_path / "default/delay.conf")
     programs = {"sbd": SBD, "pgrep": PGREP, "systemctl": SYSTEMCTL, "test": '#!/bin/sh\n[ -e "$2" ]\n'}
     programs["wipefs"] = '#!/bin/sh\nPATH=/usr/sbin:/sbin:/usr/bin exec wipefs "$@"\n'
     programs["fence_sbd"] = '#!/bin/sh\ncat "$MACHINES/metadata"\n'
@@ -297,3 +301,76 @@ def test_health_reports_short_msgwait_and_differing_settings(root: Path) -> None
     assert ran.failed
     assert "is 16 s, but a node may take 30 s to reset" in ran.err
     assert "SBD_PACEMAKER differs between the nodes ('no' on alpha, 'yes' on beta)" in ran.err
+    shown = run(root / "cib.xml", "sbd configure show")
+    assert not shown.failed
+    assert "is 16 s, but a node may take 30 s to reset" in shown.err
+
+
+@pytest.fixture
+def automatic(root: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The CIB file of two nodes with automatic SBD timing that detect a failure in 4 seconds."""
+    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4, has_fence_race=True))
+    run(root / "cib.xml", f"sbd device add {root}/one -y")
+    fence_through(root, "one")
+    for name in ("alpha", "beta"):
+        with (root / name / "default/sbd").open("a") as settings:
+            settings.write("PACEKEEPER_SBD_TIMING=auto\n")
+    return root / "cib.xml"
+
+
+def configured_after(cib: Path, line: str) -> set[str]:
+    """Run a command, and return the words of the resulting configuration."""
+    ran = run(cib, line)
+    assert not ran.failed, ran.err
+    return set(run(cib, "configure show").out.replace("stonith-", "fencing-").split())
+
+
+RACE_DELAYS = {"pcmk_delay_max=30s", "priority-fencing-delay=60s", "priority=1"}
+
+
+def test_delays_follow_msgwait_and_node_count(root: Path, automatic: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "SBD_DELAY_START on alpha, beta should be set to 44" in run(automatic, "cluster health sbd").err
+    assert "pcmk_delay_max" not in automatic.read_text()
+    assert configured_after(automatic, "sbd configure watchdog-timeout=50") >= {*RACE_DELAYS, "fencing-timeout=124s"}
+    assert 'SBD_DELAY_START="134"' in (root / "beta/default/sbd").read_text()
+    assert "TimeoutStartSec=160\n" in (root / "beta/default/delay.conf").read_text()
+    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4, has_fence_race=False))
+    words = configured_after(automatic, "sbd configure watchdog-timeout=10")
+    assert "fencing-timeout=64s" in words
+    assert not words & RACE_DELAYS
+    assert 'SBD_DELAY_START="24"' in (root / "beta/default/sbd").read_text()
+
+
+def test_automatic_timing_keeps_the_administrators_values(automatic: Path) -> None:
+    run(automatic, "resource param kill set pcmk_delay_base alpha:9s")
+    run(automatic, "configure property fencing-timeout=300s")
+    words = configured_after(automatic, "sbd configure watchdog-timeout=10")
+    assert "fencing-timeout=300s" in words
+    assert not words & RACE_DELAYS
+
+
+def test_purge_removes_the_automatic_delays(root: Path, automatic: Path) -> None:
+    run(automatic, "sbd configure watchdog-timeout=10")
+    assert not configured_after(automatic, "sbd purge -y") & RACE_DELAYS
+    assert 'SBD_DELAY_START="no"' in (root / "beta/default/sbd").read_text()
+    assert not (root / "beta/default/delay.conf").exists()
+
+
+def test_manual_setup_gets_no_delays(root: Path) -> None:
+    fence_through(root, "one")
+    assert not configured_after(root / "cib.xml", f"sbd device add {root}/one -y") & RACE_DELAYS
+    assert "SBD_DELAY_START" not in (root / "beta/default/sbd").read_text()
+
+
+def test_initial_timeouts_come_from_the_platforms_profile(tmp_path: Path) -> None:
+    assert initial_timeouts(tmp_path).items() >= {("watchdog", 15), ("msgwait", 30)}
+    profiles, vendor = tmp_path / "etc/crm/profiles.yml", tmp_path / "sys/class/dmi/id/sys_vendor"
+    for path in (profiles, vendor):
+        path.parent.mkdir(parents=True)
+    profiles.write_text("amazon-web-services:\n  sbd.msgwait: 70\ndefault:\n# SAN\n  sbd.watchdog_timeout: 20 # s\n")
+    assert initial_timeouts(tmp_path).items() >= {("watchdog", 20), ("msgwait", 40)}
+    vendor.write_text("Amazon EC2")
+    assert initial_timeouts(tmp_path).items() >= {("watchdog", 20), ("msgwait", 70)}
+    profiles.write_text("default:\n  sbd.msgwait: soon\n")
+    with pytest.raises(Failure, match=r"profiles\.yml:2: sbd\.msgwait must be"):
+        initial_timeouts(tmp_path)

@@ -1,0 +1,143 @@
+"""Keeps the SBD delays up to date in a cluster that `crm cluster init -s` has set up."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+
+from cib.configuration import voters
+from crmsh.levels.cluster_lock import locked
+from crmsh.levels.command_framework import CommandError, ShellSession
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.corosync.timeouts import configured_token_ms, read_timeouts
+from host.corosync import local_corosync
+from host.install import sbd_unit
+from ipc.files.node_directories import NodeDirectories
+from manage.actions import sbd, sbd_delays
+from manage.actions.edit_configuration import edit, read_copy
+from manage.actions.editing_node_files import change_file
+from manage.actions.run_on_nodes import command_error_text, known_nodes, put_file
+from manage.actions.sbd_delays import Layout
+from manage.actions.sbd_fence_devices import sbd_devices
+from manage.actions.shared_disks import TIMEOUT_S, outputs
+from manage.common.tool_error import Failure
+from stonith.sbd import SETTINGS, START_DELAY, TIMING, has_automatic_timing, read_settings, with_settings
+
+FIX = "run 'crm cluster health sbd --fix'"
+
+
+def _layout(session: ShellSession) -> Layout:
+    is_pair = len(voters(session.backend.parsed())) == 2
+    if local_corosync.is_engine():
+        root = local_corosync.read_root()
+        with local_corosync.conf_errors_as_failure():
+            # Like crmsh, leave out the time that Corosync adds for each further node.
+            timeouts = read_timeouts(root)
+            detection_ms = timeouts.deadtime_ms * configured_token_ms(root) // timeouts.token_ms
+        return Layout(math.ceil(detection_ms / 1000), is_pair and not root.below("quorum.device"))
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    if config is None:
+        raise CommandError("cannot read the deadtime from ha.cf: run 'heartbeat check'")
+    return Layout(math.ceil(config.deadtime / 1000), is_pair and config.arbiter is None)
+
+
+def _is_automatic(session: ShellSession, daemons: list[sbd.SbdDaemon]) -> bool:
+    return any(has_automatic_timing(each.settings) for each in daemons) and bool(
+        sbd_devices(read_copy(session.backend))
+    )
+
+
+def _described(value: str) -> str:
+    return f"set to {value}" if value else "removed"
+
+
+def outdated(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int) -> list[str]:
+    """Return a sentence for each setting that `update` would change."""
+    if not (msgwait_s and _is_automatic(session, daemons)):
+        return []
+    copy, layout = read_copy(session.backend), _layout(session)
+    changes = sbd_delays.adjust(copy, layout, msgwait_s)
+    changes |= _start_delay_change(daemons, sbd_delays.start_delay_s(copy, layout, msgwait_s))
+    return [f"{name} should be {_described(value)}: {FIX}" for name, value in changes.items()]
+
+
+def _start_delay_change(daemons: list[sbd.SbdDaemon], delay_s: int) -> dict[str, str]:
+    nodes = [each.node for each in daemons if not each.problem and each.settings.get(START_DELAY) != str(delay_s)]
+    return {f"{START_DELAY} on {', '.join(nodes)}": str(delay_s)} if nodes else {}
+
+
+def update(session: ShellSession, previous_msgwait_s: int = 0) -> None:
+    """Recalculate the delays if the timing is automatic. The caller must hold the cluster lock. Raises Failure."""
+    daemons = sbd.query_sbd_daemons(known_nodes(session.backend))
+    if not _is_automatic(session, daemons):
+        return
+    nodes, layout = [each.node for each in daemons if not each.problem], _layout(session)
+    msgwait_s = sbd.longest_wait(sbd.read_timeouts(sbd.reader_of(nodes), sbd.configured_disks(daemons)))
+    if not msgwait_s:
+        raise CommandError("cannot read msgwait from any SBD disk: run 'crm sbd status'")
+    changes = edit(session.backend, lambda copy: sbd_delays.adjust(copy, layout, msgwait_s, previous_msgwait_s))
+    delay_s = sbd_delays.start_delay_s(read_copy(session.backend), layout, msgwait_s)
+    _write_start_delay(nodes, delay_s)
+    for name, value in (changes | _start_delay_change(daemons, delay_s)).items():
+        session.info(f"{name} was {_described(value)}")
+    if changes and layout.has_fence_race:
+        session.info("fencing delays prolong the failover of two nodes: to shorten it, see 'crm help manual sbd'")
+    if missed := [each.node for each in daemons if each.problem]:
+        session.warning(f"{START_DELAY} was not updated on {', '.join(missed)}: when all nodes are online, {FIX}")
+
+
+def _write_start_delay(nodes: list[str], delay_s: int) -> None:
+    # Extend the unit's timeout first. Otherwise the node could fail to start.
+    path = str(sbd_unit.START_DELAY_DROP_IN)
+    for ran in put_file(nodes, path, sbd_unit.start_delay_text(delay_s).encode(), 0o644, TIMEOUT_S):
+        if ran.code:
+            raise CommandError(f"{path} could not be written on {ran.node}: {command_error_text(ran)}")
+    outputs(nodes, ["systemctl", "daemon-reload"], "reload systemd")
+    _write_settings(nodes, {START_DELAY: str(delay_s)})
+
+
+def _write_settings(nodes: list[str], values: dict[str, str]) -> None:
+    if problems := change_file(nodes, SETTINGS, partial(with_settings, values=values)):
+        details = tuple(f"  {node}: {text}" for node, text in problems.items())
+        raise CommandError(f"{SETTINGS} could not be updated", details)
+
+
+def enable(session: ShellSession, daemons: list[sbd.SbdDaemon]) -> None:
+    """Make the timing automatic, unless the administrator has turned that off. Raises Failure."""
+    if all(has_automatic_timing(each.settings) for each in daemons if each.settings.get(TIMING)):
+        _write_settings([each.node for each in daemons], {TIMING: "auto"})
+        update(session)
+
+
+def disable(session: ShellSession, nodes: list[str]) -> None:
+    """Remove the automatic delays before SBD is purged. Raises Failure."""
+    if automatic := [each.node for each in sbd.query_sbd_daemons(nodes) if has_automatic_timing(each.settings)]:
+        edit(session.backend, sbd_delays.remove_race_delays, session.force)
+        _write_settings(automatic, {TIMING: "", START_DELAY: "no"})
+        outputs(automatic, ["rm", "-f", str(sbd_unit.START_DELAY_DROP_IN)], "remove the start delay of sbd")
+
+
+@contextmanager
+def updating(session: ShellSession) -> Iterator[None]:
+    """Recalculate the delays after a `with` block that has changed the cluster's layout."""
+    before = _automatic_layout(session)
+    yield
+    if not session.dry_run and _automatic_layout(session) not in (None, before):
+        try:
+            with locked(session, "health sbd"):
+                update(session)
+        except Failure as error:  # The command itself has succeeded.
+            session.warning(f"the SBD delays were not updated ({error.text}): {FIX}")
+
+
+def _automatic_layout(session: ShellSession) -> Layout | None:
+    """Return the layout if this machine is a running node with automatic timing."""
+    try:
+        settings = read_settings(Path(SETTINGS).read_text("utf-8", "replace"))
+        return _layout(session) if has_automatic_timing(settings) and session.backend.live else None
+    except (OSError, Failure):
+        return None
