@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 from crmsh.levels import cluster_firewalld, cluster_init_nodes, cluster_init_sbd
 from crmsh.levels.cluster_info import MachineSetup, machine_setup
-from crmsh.levels.cluster_init_options import InitOptions, Stage, for_new_cluster, named_stage, parse_arguments
+from crmsh.levels.cluster_init_options import STAGES, InitOptions, Stage, for_new_cluster, parse_arguments
 from crmsh.levels.cluster_join import (
     clean_exit_on_signal,
     confirm_corosync_files,
@@ -27,18 +27,29 @@ from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib
 from crmsh.levels.setup_options import applied
 from crmsh.levels.unattended_setup import IF_NEEDED, SetupResult, read_secret_line, report_unchanged
+from heartbeat.config.corosync_conf import encoded
 from heartbeat.config.corosync_nodes import LINKS_MAX
+from heartbeat.corosync import config_files
 from heartbeat.ip_addresses import is_ipv6, is_link_local, on_device
 from heartbeat.messages import Engine
-from host.corosync import local_corosync
-from host.joining import node_service_control
-from host.joining.bootstrap import create_cluster, first_files, start_node
+from host.corosync import local_corosync, node_list
+from host.corosync.config_change_risks import file_risks
+from host.corosync.config_rollout import refuse
+from host.joining import corosync_join, node_service_control
+from host.joining.bootstrap import (
+    create_cluster,
+    files_for_existing_conf,
+    first_files,
+    start_node,
+    write_corosync_files,
+)
 from host.joining.config_file_transfer import JoinFiles
 from host.joining.host_facts import interfaces, other_software
 from host.joining.interface_matching import find_interface, networks
 from host.joining.invitation_control import VALID_MIN
 from host.joining.join_checks import about_name
-from host.joining.messages import Interface
+from host.joining.member_admission import MemberAdmission
+from host.joining.messages import File, Interface
 from host.joining.static_cluster import KEY_CHARACTERS_MIN, local_links, parse_nodes, static_files
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.fence_agent_detection import suggest_agents
@@ -55,16 +66,22 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     require_live_cib(session)
     options = parse_arguments(arguments)
     with applied(session, options) as logins:
-        if options.words:
-            stage = named_stage(options)
+        if stage := next((each for each in STAGES if each.name in options.words), None):
             with locked(session, "init"):
                 stage.check(session, options, logins)
                 stage.set_up(session, options, logins)
+            return
+        wishes, entrance = for_new_cluster(options), JoinFiles(NodeDirectories.from_environment())
+        if wishes.if_needed and _keep_existing(session, wishes, entrance):
+            return
+        _check_machine(session, entrance, wishes.engine or "heartbeat")
+        if "corosync" in options.words:
+            _configure_corosync(session, wishes, entrance)
+        elif "cluster" in options.words:
+            _create_from_corosync_conf(session, wishes, entrance)
         else:
-            wishes, entrance = for_new_cluster(options), JoinFiles(NodeDirectories.from_environment())
-            if not (wishes.if_needed and _keep_existing(session, wishes, entrance)):
-                _create(session, wishes, entrance, options, logins)
-                session.report(SetupResult("changed"))
+            _create(session, wishes, entrance, options, logins)
+        session.report(SetupResult("changed"))
 
 
 def _keep_existing(session: ShellSession, wishes: InitOptions, entrance: JoinFiles) -> bool:
@@ -81,7 +98,7 @@ def _keep_existing(session: ShellSession, wishes: InitOptions, entrance: JoinFil
             return True
         roll_back_interrupted_join(session, entrance)
         setup = machine_setup(session.backend)
-    if setup.state in ("new", "remote"):  # `_create` rejects a remote node.
+    if setup.state in ("new", "remote"):  # `_check_machine` rejects a remote node.
         return False
     _require_same_cluster(setup, wishes)
     if not setup.interrupted:
@@ -130,29 +147,82 @@ def _check_corosync_links(session: ShellSession, links: Sequence[Interface], tra
         session.warning(f"the transport {transport} neither encrypts nor authenticates Corosync's traffic: prefer knet")
 
 
+def _cluster_name(session: ShellSession, given: str) -> str:
+    name = given or _ask(session, "Name of the cluster", NAME_DEFAULT)
+    if _NAME.fullmatch(name) is None:
+        raise CommandError(f"invalid cluster name '{name}': expected letters, digits, spaces, dots and dashes")
+    return name
+
+
+def _print_files(session: ShellSession, files: Sequence[File]) -> None:
+    """Print the configuration files, but not the key files."""
+    session.out("\n".join(file.content.decode() for file in files if file.name.endswith((".cf", ".conf"))))
+
+
+def _configure_corosync(session: ShellSession, wishes: InitOptions, entrance: JoinFiles) -> None:
+    """Write corosync.conf and its key without starting the cluster, so that the file can be edited first."""
+    links = _links(session, wishes.links, wishes.ipv6)
+    _check_corosync_links(session, links, wishes.transport)
+    files = corosync_join.first_files(_cluster_name(session, wishes.name), links, wishes.deadtime_s, wishes.transport)
+    if session.dry_run:
+        _print_files(session, files)
+        return
+    confirm_corosync_files(session)
+    with clean_exit_on_signal():
+        for directory in write_corosync_files(entrance, files):
+            session.info(f"the files that were replaced are now in {directory}")
+    session.info(f"wrote {config_files.CONF}: edit it if necessary, then run 'crm cluster init cluster'")
+
+
+def _create_from_corosync_conf(session: ShellSession, wishes: InitOptions, entrance: JoinFiles) -> None:
+    """Create a one-node cluster with the existing corosync.conf."""
+    here, path = os.uname().nodename, config_files.CONF
+    if corosync_join.foreign_conf() is None:
+        raise CommandError(f"{path} is not prepared for a new cluster: run 'crm cluster init corosync' first")
+    root = local_corosync.read_root()
+    with local_corosync.conf_errors_as_failure():
+        if [node.name for node in node_list.listed(root)] != [here]:
+            raise CommandError(
+                f"the node list in {path} must contain only {here}, because other nodes are added when they join",
+                ("  Run 'crm cluster init corosync' for a new file, or 'crm cluster adopt' to migrate a cluster.",),
+            )
+        refuse(list(file_risks(root)), can_force=False)
+    if errors := config_files.validation_errors(encoded(local_corosync.read_text())):
+        raise CommandError(f"Corosync rejects {path}: correct the file", tuple(f"  {line}" for line in errors))
+    name = _cluster_name(session, root.get("totem.cluster_name"))
+    if session.dry_run:
+        session.info(f"the cluster '{name}' would be created from {path}")
+        return
+    session.info("starting the cluster")
+    with clean_exit_on_signal():
+        create_cluster(session.backend, entrance, files_for_existing_conf(), name, "corosync")
+    finish(session, entrance)
+    session.info(f"the cluster '{name}' runs on {here}")
+    _print_hints(session, wishes)
+    link = MemberAdmission(NodeDirectories.from_environment()).links()[0]
+    print_invitation(session, on_device(link.address, link.device), wishes.minutes or VALID_MIN)
+
+
 def _create(
     session: ShellSession, wishes: InitOptions, entrance: JoinFiles, options: Parsed, logins: SshLogins
 ) -> None:
     engine, here = wishes.engine or "heartbeat", os.uname().nodename
     nodes = parse_nodes(wishes.nodes) if wishes.nodes else {}
-    _check_machine(session, entrance, engine)
     links = local_links(nodes, here, list(interfaces())) if nodes else _links(session, wishes.links, wishes.ipv6)
     if engine == "corosync":
         _check_corosync_links(session, links, wishes.transport)
-    name = wishes.name or _ask(session, "Name of the cluster", NAME_DEFAULT)
-    if _NAME.fullmatch(name) is None:
-        raise CommandError(f"invalid cluster name '{name}': expected letters, digits, spaces, dots and dashes")
+    name = _cluster_name(session, wishes.name)
     options.given += [("name", name), ("engine", engine)]
     others = cluster_init_nodes.check(session, logins, wishes.hosts)
     for stage in wishes.stages:
         stage.check(session, options, logins)
-    files = []
     if nodes:
         key = _read_key(session, wishes.key_file)
         files = static_files(nodes, here, links, key, name=name, engine=engine, deadtime_s=wishes.deadtime_s)
+    else:
+        files = first_files(links, name, engine, wishes.deadtime_s, wishes.transport)
     if session.dry_run:
-        files = files or first_files(links, name, engine, wishes.deadtime_s, wishes.transport)
-        session.out("\n".join(file.content.decode() for file in files if file.name.endswith((".cf", ".conf"))))
+        _print_files(session, files)
         if later := [*others, *(stage.name for stage in wishes.stages)]:
             session.info(f"the command would then set up {', '.join(later)}")
         return
@@ -163,7 +233,7 @@ def _create(
         if nodes:
             start_node(entrance, files, engine)
         else:
-            create_cluster(session.backend, entrance, links, name, engine, wishes.deadtime_s, wishes.transport)
+            create_cluster(session.backend, entrance, files, name, engine)
     finish(session, entrance)
     if nodes:
         session.info(f"{here} has started: the cluster '{name}' forms when {', '.join(nodes)} are all running")

@@ -12,6 +12,7 @@ from crmsh.levels import (
     cluster_init_filesystem,
     cluster_init_sbd,
     cluster_qdevice,
+    cluster_ssh,
 )
 from crmsh.levels.cluster_join import VALID, parse_minutes
 from crmsh.levels.command_framework import CommandError, Completion, ShellSession
@@ -21,7 +22,6 @@ from crmsh.levels.setup_options import (
     converted,
     reject_empty_values,
     reject_options,
-    reject_unsupported_stage,
 )
 from crmsh.levels.unattended_setup import IF_NEEDED
 from heartbeat.config.cluster_stack import ENGINES
@@ -58,6 +58,7 @@ def _without_ssh(step: Callable[[ShellSession, Parsed], object]) -> Step:
 
 
 STAGES = (
+    Stage("ssh", (), lambda *_: None, lambda session, *_: cluster_ssh.init(session)),
     Stage(cluster_firewalld.STAGE, (), lambda *_: None, lambda session, *_: cluster_firewalld.set_up(session)),
     Stage(
         cluster_qdevice.STAGE,
@@ -94,18 +95,23 @@ _STAGE_OPTIONS = tuple(dict.fromkeys(option for stage in STAGES for option in st
 _NODE = Option("node", ("-N", "--node", "--nodes"), value=REQUIRED)
 _VALID = Option("valid", (VALID,), value=REQUIRED)
 _NETWORK = (INTERFACE, Option("ipv6", ("-I", "--ipv6")), Option("transport", ("-t", "--transport"), value=REQUIRED))
-_NEW_CLUSTER = (
+_STACK = (
     Option("name", ("-n", "--name"), value=REQUIRED),
     Option("engine", ("--engine",), value=REQUIRED),
     Option("deadtime", ("--deadtime",), value=REQUIRED),
+    *_NETWORK,
+)
+_NEW_CLUSTER = (
+    *_STACK,
     Option("key_file", ("--key-file",), value=REQUIRED),
     Option("if_needed", (IF_NEEDED,)),
     Option("no_csync2", ("-x", "--skip-csync2-sync")),  # Always in effect, as in crmsh 5.
     _NODE,
     _VALID,
-    *_NETWORK,
 )
 OPTIONS = (*COMMON, *_NEW_CLUSTER, *_STAGE_OPTIONS)
+_OPTIONS_BY_STAGE = {"corosync": _STACK, "cluster": (_VALID,), **{stage.name: stage.options for stage in STAGES}}
+"""The stages `corosync` and `cluster` are the two halves of creating a cluster, so they are not in `STAGES`."""
 
 
 class InitOptions(Struct, frozen=True):
@@ -134,19 +140,23 @@ def parse_arguments(arguments: list[str]) -> Parsed:
     except UsageError as error:
         raise CommandError(f"init: {error.text}", ("  see 'crm help cluster init'",)) from None
     reject_empty_values("init", OPTIONS, options)
+    if options.words:
+        _check_stage(options)
     return options
 
 
-def named_stage(options: Parsed) -> Stage:
-    """Return the stage of `init STAGE`. Raise CommandError if an option does not belong to it."""
+def _check_stage(options: Parsed) -> None:
+    """Raise CommandError if the stage of `init STAGE` is unknown, or if an option does not belong to it."""
     word = " ".join(options.words)
-    reject_unsupported_stage("init", word)
-    stage = next((each for each in STAGES if each.name == word), None)
-    if stage is None:
-        raise CommandError(f"init: unknown stage '{word}': expected {', '.join(each.name for each in STAGES)}")
-    others = [each for each in OPTIONS if each not in (*COMMON, *stage.options)]
+    if word == "csync2":
+        raise CommandError(
+            "init: the stage 'csync2' is not supported, because the cluster distributes its own files. "
+            "Use 'crm cluster copy' for other files"
+        )
+    if word not in _OPTIONS_BY_STAGE:
+        raise CommandError(f"init: unknown stage '{word}': expected {', '.join(_OPTIONS_BY_STAGE)}")
+    others = [each for each in OPTIONS if each not in (*COMMON, *_OPTIONS_BY_STAGE[word])]
     reject_options("init", others, options, f"the stage '{word}'")
-    return stage
 
 
 def for_new_cluster(options: Parsed) -> InitOptions:
@@ -189,6 +199,7 @@ def for_new_cluster(options: Parsed) -> InitOptions:
 def _engine(options: Parsed, stages: list[Stage]) -> Engine | None:
     """Return the cluster stack that was given or that the other options require."""
     needing = ["-t"] * options.has("transport") + [stage.name for stage in stages if stage.needs_corosync]
+    needing += [f"the stage '{word}'" for word in options.words]
     if not (word := options.get("engine")):
         return "corosync" if needing else None
     engine = next((each for each in ENGINES if each == word), None)
@@ -207,6 +218,6 @@ def complete(_session: ShellSession, before: list[str], _text: str) -> list[Comp
         return [Completion("heartbeat", "the native stack"), Completion("corosync", "for cluster filesystems")]
     if before and any(before[-1] in each.names for each in OPTIONS if each.value == REQUIRED):
         return []
-    options = next((stage.options for stage in STAGES if stage.name in before), OPTIONS)
-    stages = [] if before else [stage.name for stage in STAGES]
+    options = next((options for stage, options in _OPTIONS_BY_STAGE.items() if before[:1] == [stage]), OPTIONS)
+    stages = [] if before else list(_OPTIONS_BY_STAGE)
     return [*(Completion(name) for each in options for name in each.names), *map(Completion, stages)]

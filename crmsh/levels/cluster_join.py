@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from cib.configuration import cluster_options, nodes
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
-from crmsh.levels import cluster_firewalld
+from crmsh.levels import cluster_firewalld, cluster_ssh
 from crmsh.levels.cluster_info import machine_setup
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node, report_joined
 from crmsh.levels.command_framework import CommandError, ShellSession
@@ -23,7 +23,6 @@ from crmsh.levels.setup_options import (
     converted,
     reject_empty_values,
     reject_options,
-    reject_unsupported_stage,
 )
 from crmsh.levels.unattended_setup import IF_NEEDED, JoinCommand, SetupResult, read_secret_line, report_unchanged
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
@@ -62,6 +61,7 @@ _JOIN_OPTIONS = (
     Option("standby", ("--standby",)),
     Option("token_file", ("--token-file",), value=REQUIRED),
 )
+_STAGES = ("ssh", "ssh_merge", cluster_firewalld.STAGE, "cluster")
 _JOIN_COMMAND = re.compile(r"(?:pacekeeper +)?crm +cluster +join +'?([^' ]+)'? +(.+)")
 
 
@@ -219,13 +219,12 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     known = (*COMMON, _CLUSTER_NODE, *_JOIN_OPTIONS)
     options = parse(known, arguments)
     reject_empty_values("join", known, options)
-    # With --token-file, a single word is an address.
-    stage = "" if options.has("token_file") else " ".join(options.words)
-    reject_unsupported_stage("join", stage)
+    stage = _take_stage(options)
     with applied(session, options) as logins:
         if stage == cluster_firewalld.STAGE:
-            reject_options("join", _JOIN_OPTIONS, options, f"the stage '{stage}'")
             cluster_firewalld.set_up(session)
+        elif stage in ("ssh", "ssh_merge"):
+            cluster_ssh.join(session, logins, options.get("cluster_node"), whole_cluster=stage == "ssh_merge")
         elif options.has("cluster_node"):
             if session.dry_run:
                 raise CommandError(
@@ -234,6 +233,17 @@ def join(session: ShellSession, arguments: list[str]) -> None:
             _use_invitation(session, options, *_fetch_invitation(options, logins))
         else:
             _use_invitation(session, options, *_read_invitation(session, options))
+
+
+def _take_stage(options: Parsed) -> str:
+    """Remove the stage from the arguments and return it. The default is `cluster`, which is the join itself."""
+    # With --token-file, a single word is an address.
+    if options.has("token_file") or " ".join(options.words) not in _STAGES:
+        return "cluster"
+    stage = options.words.pop()
+    if stage != "cluster":
+        reject_options("join", _JOIN_OPTIONS, options, f"the stage '{stage}'")
+    return stage
 
 
 def _use_invitation(session: ShellSession, options: Parsed, where: tuple[str, int], token: JoinToken) -> None:
@@ -316,7 +326,8 @@ def _read_invitation(session: ShellSession, options: Parsed) -> tuple[tuple[str,
     if len(words) not in ((0, 1) if options.has("token_file") else (2,)):
         raise CommandError(
             "join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node, "
-            "--token-file FILE or -c HOST"
+            "--token-file FILE or -c HOST",
+            (f"  The stages are {', '.join(_STAGES)}.",) if len(words) == 1 else (),
         )
     if len(words) == 2:
         return parse_endpoint(words[0]), _token(words[1])

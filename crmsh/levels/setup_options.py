@@ -26,21 +26,6 @@ COMMON = (
     Option("no_agent", ("--no-use-ssh-agent",)),
 )
 INTERFACE = Option("interface", ("-i", "--interface"), value=REQUIRED)
-_NO_KEYS = "no ssh keys are distributed. Commands that use ssh work with your own keys, such as from 'ssh-copy-id'"
-_ONE_STEP = "a node is configured and started in one step, so that a failure can be rolled back. Omit the stage"
-_UNSUPPORTED_STAGES = {
-    "ssh": _NO_KEYS,
-    "ssh_merge": _NO_KEYS,
-    "csync2": "the cluster distributes its own files. Use 'crm cluster copy' for other files",
-    "corosync": _ONE_STEP,
-    "cluster": _ONE_STEP,
-}
-
-
-def reject_unsupported_stage(command: str, word: str) -> None:
-    """Raise CommandError with the alternative if `word` is a stage that only crmsh has."""
-    if word in _UNSUPPORTED_STAGES:
-        raise CommandError(f"{command}: the stage '{word}' is not supported: {_UNSUPPORTED_STAGES[word]}")
 
 
 def reject_empty_values(command: str, known: Collection[Option], options: Parsed) -> None:

@@ -25,17 +25,9 @@ RUNS_S_MAX = 120.0
 _POLL_S = 0.1
 
 
-def create_cluster(
-    backend: Backend,
-    entrance: JoinFiles,
-    links: Sequence[Interface],
-    name: str,
-    engine: Engine,
-    deadtime_s: int = 0,
-    transport: str = "knet",
-) -> None:
+def create_cluster(backend: Backend, entrance: JoinFiles, files: Sequence[File], name: str, engine: Engine) -> None:
     """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
-    start_node(entrance, first_files(links, name, engine, deadtime_s, transport), engine)
+    start_node(entrance, files, engine)
     try:
         wait_until_it_runs(backend)
         edit(backend, lambda copy: add_initial_settings(copy, name))
@@ -69,6 +61,22 @@ def first_files(
         )
     ha_cf = initial_config.ha_cf(os.uname().nodename, links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
     return node_files(ha_cf, key)
+
+
+def write_corosync_files(entrance: JoinFiles, files: Sequence[File]) -> list[str]:
+    """Install only Corosync's part of `files`, and return the directories of the replaced files. Raises Failure."""
+    service_control.stop()
+    try:
+        entrance.put([file for file in files if file.place == "corosync"])
+    except BaseException:
+        entrance.roll_back()
+        raise
+    return entrance.commit()
+
+
+def files_for_existing_conf() -> list[File]:
+    """Return the files of a new cluster that keeps the local corosync.conf and its key. Raises Failure."""
+    return [*node_files(initial_config.ha_cf_on_corosync(), os.urandom(SECRET_BYTES)), *corosync_join.shared_files()]
 
 
 def node_files(ha_cf: str, key: bytes) -> list[File]:

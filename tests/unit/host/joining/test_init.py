@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,7 +14,7 @@ from crmsh.levels import cluster_init, cluster_join
 from crmsh.levels.command_framework import ShellSession
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.root import LEVEL
-from host.joining.messages import Interface
+from host.joining.messages import File, Interface
 from manage.cib_backend import FileBackend
 
 ROOM, CABLE = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 1500)
@@ -35,8 +36,9 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
         monkeypatch.setenv(f"PACEKEEPER_{name}_DIR", str(tmp_path / name))
     begun: list[object] = []
 
-    def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str, *_: object) -> None:
-        begun.append((name, [link.device for link in links]))
+    def begin(_backend: object, _entrance: object, files: Sequence[File], name: str, *_: object) -> None:
+        ha_cf = next(file.content.decode() for file in files if file.name == "ha.cf")
+        begun.append((name, re.findall(r"(?m)^ucast (\w+)", ha_cf)))
 
     monkeypatch.setattr(cluster_init, "create_cluster", begin)
     monkeypatch.setattr(cluster_init, "interfaces", lambda: iter((ROOM, CABLE)))
@@ -105,6 +107,8 @@ def test_options_replace_all_prompts(init: Init) -> None:
         ("admin -A 10.0.0.9 -n shop", "-n cannot be used with the stage 'admin'"),
         ("qdevice --qnetd-hostname q --qdevice-heuristics 'ls /'", "absolute paths"),
         ("qdevice --qnetd-hostname q --qdevice-heuristics-mode on", "requires --qdevice-heuristics"),
+        ("corosync --engine heartbeat", "the stage 'corosync' requires the Corosync stack"),
+        ("cluster -y -N n2", "-N cannot be used with the stage 'cluster'"),
         ("everything", "unknown stage 'everything'"),
     ],
 )
@@ -135,3 +139,49 @@ def test_dry_run_of_join_creates_no_invitation(monkeypatch: pytest.MonkeyPatch) 
 def test_quiet_hides_progress_but_not_warnings(init: Init) -> None:
     begun, said = init("-qy -i eth0")
     assert (begun, "INFO" in said, "WARNING" in said) == ([("hacluster", ["eth0"])], False, True)
+
+
+@pytest.fixture
+def conf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return the path of corosync.conf on a machine whose Corosync is simulated."""
+    path = tmp_path / "corosync/corosync.conf"
+    for name, value in (("DIRECTORY", path.parent), ("CONF", path), ("KEY", path.with_name("authkey"))):
+        monkeypatch.setattr(cluster_init.config_files, name, value)
+    monkeypatch.setattr(cluster_init.config_files, "validation_errors", lambda _: ())
+    monkeypatch.setattr(cluster_init.local_corosync, "is_installed", lambda: True)
+    monkeypatch.setattr(cluster_init, "MemberAdmission", lambda _: SimpleNamespace(links=lambda: [ROOM]))
+    monkeypatch.setattr("host.corosync.service_control.stop", lambda: None)
+    return path
+
+
+def test_corosync_conf_can_be_edited_between_the_stages(init: Init, conf: Path) -> None:
+    assert "run 'crm cluster init corosync' first" in init("cluster -y")[1]
+    assert init("corosync -y -i eth0 -n shop")[0] == []
+    assert not cluster_join.has_cluster()
+    conf.write_text(conf.read_text().replace("shop", "store"))
+    assert init("cluster -y")[0] == [("store", [])]
+
+
+def test_cluster_stage_rejects_the_node_list_of_an_existing_cluster(init: Init, conf: Path) -> None:
+    init("corosync -y -i eth0")
+    conf.write_text(cluster_init.node_list.with_node(conf.read_text(), "peer", {0: "10.0.0.2"}))
+    begun, output = init("cluster -F")
+    assert begun == []
+    assert "must contain only" in output
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        ("cluster -c n1", "-c has no dry run"),
+        ("ssh", "specify the node with -c"),
+        ("ssh_merge -c n1 --standby", "--standby cannot be used with the stage"),
+        ("everything", "The stages are ssh,"),
+    ],
+)
+def test_join_stages(arguments: str, error: str) -> None:
+    errors = io.StringIO()
+    session = ShellSession(Here("/nonexistent"), dry_run=True, err_stream=errors)
+    session.path = [LEVEL]
+    run_line(session, f"cluster join {arguments}")
+    assert error in errors.getvalue()
