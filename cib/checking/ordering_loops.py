@@ -39,19 +39,43 @@ class Wait(msgspec.Struct, frozen=True):
 Waits = dict[ActionEvent, list[Wait]]
 
 
-def ordering_loops(resources: Element, constraints: Element, tags: Element | None) -> list[list[Wait]]:
-    """Return the ordering loops as lists of edges. Removing the first constraint of each list breaks all loops."""
-    orders = list(constraints.iterchildren("rsc_order"))
-    if not orders:
-        return []
+def _waits(resources: Element, constraints: Element, tags: Element | None) -> Waits:
     waits: Waits = {}
     for resource in resources.iterdescendants(*_RESOURCES):
         _add_implicit_edges(waits, resource)
     named = _Names(resources, constraints, tags)
-    for order in orders:
+    for order in constraints.iterchildren("rsc_order"):
         for first, action, then, then_action in _pairs(order, named):
             if not named.has_no_order(first, then) and action in _ACTIONS and then_action in _ACTIONS:
                 _add(waits, (first, f"{action}."), (then, then_action), order)
+    return waits
+
+
+def started_before(
+    resources: Element, constraints: Element, tags: Element | None, names: set[str]
+) -> set[tuple[str, str]]:
+    """Return (resource, name) for each resource that must start, directly or indirectly, before one of `names`."""
+    earlier: dict[ActionEvent, set[ActionEvent]] = {}
+    for event, waits in _waits(resources, constraints, tags).items():
+        for wait in waits:
+            earlier.setdefault(wait.then, set()).add(event)
+    found: set[tuple[str, str]] = set()
+    for name in names:
+        seen: set[ActionEvent] = set()
+        pending = [(name, "start")]
+        while pending:
+            new = earlier.get(pending.pop(), set()) - seen
+            seen |= new
+            pending += new
+        found.update((resource, name) for resource, step in seen if step == "start.")
+    return found
+
+
+def ordering_loops(resources: Element, constraints: Element, tags: Element | None) -> list[list[Wait]]:
+    """Return the ordering loops as lists of edges. Removing the first constraint of each list breaks all loops."""
+    if constraints.find("rsc_order") is None:
+        return []
+    waits = _waits(resources, constraints, tags)
     found: list[list[Wait]] = []
     while loop := _loop(waits):
         found.append(loop)

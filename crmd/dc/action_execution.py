@@ -35,7 +35,7 @@ from crmd.dc.results import ResultIntake
 from crmd.dc.start_states import StartStates
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
 from crmd.dc.transition_backoff import Repetition
-from crmd.dc.transition_log import action_fields, transition_ended
+from crmd.dc.transition_log import action_fields, loop_notices, transition_ended
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
     LEFT_RUNNING,
@@ -55,6 +55,7 @@ from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.remote_node_states import Container
 from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
+from crmd.recorded.resources_left_running import without
 from crmd.recorded.transition_actions import (
     RSC_OP,
     TransitionKey,
@@ -66,6 +67,7 @@ from crmd.recorded.transition_actions import (
     probes_promotable,
 )
 from crmd.timers import Timer, TimerOwner
+from ipc.status_notices import Notices
 from ipc.time_units import Milliseconds
 from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
@@ -127,6 +129,8 @@ class Execution:
         self.disturbed_at: Milliseconds | None = None
         """The time of the first event since the last scheduler run, or None."""
         self.repetition = Repetition()
+        self.loops: Notices = {}
+        """The notice about the ordering loop that blocked the last transition, if any."""
         self.unfinished = 0
         """The number of actions that the last transition did not complete."""
         self._join = join
@@ -282,7 +286,7 @@ class Execution:
         self.repetition.decided(actions)
         if not actions:
             # An empty transition is complete at once, and can be neither aborted nor left unfinished.
-            self.unfinished = 0
+            self.unfinished, self.loops = 0, {}
             self._transition.over = True
         return len(actions)
 
@@ -425,8 +429,11 @@ class Execution:
         if self._transition is not None and self._transition.number == effect.transition:
             self.repetition.on_transition_end(in_vain=self._transition.in_vain)
             self.unfinished = effect.unfinished
+            known, self.loops = self.loops, loop_notices(self._transition.ordering_loop())
+            for text in self.loops.keys() - known.keys():
+                self._outbox.note("error", "transition.loop", text)
         ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
-        if any(_needs_follow_up(each.graph) for each in ended):
+        if any(_needs_follow_up(each) for each in ended):
             self._recompute = Due.NOW
         self._outbox.put(transition_ended(effect))
 
@@ -714,12 +721,15 @@ class Execution:
             self.end(action, now, done=False)
 
 
-def _needs_follow_up(graph: Graph) -> bool:
+def _needs_follow_up(transition: Transition) -> bool:
     """Return whether the scheduler must run again after this transition, because further steps depend on its results.
 
     Examples are restarting missing monitors, probing a guest node that has come up, and starting a relocated bundle
-    replica.
+    replica. Actions that could never start do not count, because the next run would only plan them again.
     """
+    graph = transition.graph
+    if not transition.aborted and (blocked := transition.not_started):
+        graph = without(graph, blocked)
     return (
         leaves_unmonitored(graph)
         or changes_connections(graph)

@@ -603,7 +603,7 @@ class Coordinator:
     def advice(self) -> Notices:
         """The DC's notices for the cluster status."""
         notices = {text: self._topics.get(text, OTHER) for text in (*self._notes, *self._plans)}
-        notices |= self.register.advice | self.remotes.advice
+        notices |= self.register.advice | self.remotes.advice | self.execution.loops
         if reason := self.execution.repetition.reason:
             notices[f"{reason[0].upper()}{reason[1:]}."] = Topic("repeating", self.execution.repetition.resources)
         return notices

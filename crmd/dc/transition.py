@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import heapq
 from enum import Enum
+from graphlib import CycleError, TopologicalSorter
 
 import msgspec
 
@@ -179,6 +180,21 @@ class Transition:
         real = (identity for identity, action in self._actions.items() if action.kind != PSEUDO_EVENT)
         reached = {self._progress[identity] for identity in real}
         return Progress.FAILED in reached and Progress.CONFIRMED not in reached
+
+    @property
+    def not_started(self) -> set[int]:
+        """The ids of the actions that have not started."""
+        return {identity for identity, progress in self._progress.items() if progress is Progress.WAITING}
+
+    def ordering_loop(self) -> list[Action]:
+        """Return actions that wait for each other in a loop, in order, or an empty list if there is no loop."""
+        try:
+            TopologicalSorter({each: self._synapse_of[each].inputs for each in sorted(self.not_started)}).prepare()
+        except CycleError as error:
+            loop = [self._actions[identity] for identity in error.args[1][1:]]
+            first = min(range(len(loop)), key=lambda index: loop[index].task_key)
+            return loop[first:] + loop[:first]
+        return []
 
     def action(self, identity: int) -> Action | None:
         """Return the action with this ID, or None."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from crmd.dc.transition import Completed
 from crmd.recorded.transition_actions import interval_ms
 from ipc.log.record import Note
+from ipc.status_notices import Notices, Topic
 from pengine.graph import Action
 
 
@@ -28,3 +29,14 @@ def transition_ended(end: Completed) -> Note:
     if end.unfinished:
         text += f": {end.unfinished} {'action was' if end.unfinished == 1 else 'actions were'} not run"
     return Note("notice", "transition.over", text, fields)
+
+
+def loop_notices(loop: list[Action]) -> Notices:
+    """Return the status notice for actions that wait for each other, if there are any."""
+    if not loop:
+        return {}
+    text = (
+        f"Ordering loop: {' -> '.join(each.task_key for each in (*loop, loop[0]))}. None of these actions can run. "
+        "Remove an order constraint or change a group to break the loop."
+    )
+    return {text: Topic("ordering-loop", tuple(dict.fromkeys(each.resource.id for each in loop if each.resource)))}

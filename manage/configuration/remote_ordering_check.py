@@ -5,6 +5,7 @@ The connection would have to stop before the resource, but stopping the resource
 
 from __future__ import annotations
 
+from cib.checking.ordering_loops import started_before
 from cib.configuration import remote_nodes
 from cib.tree.xml import Element
 from cib.values.validation_reports import Report
@@ -13,7 +14,7 @@ from manage.status.queries import active_nodes
 
 
 def check_remote_ordering(copy: WorkingCopy) -> list[Report]:
-    """Return an error for each such ordering that the working copy adds with a group or a two-resource constraint."""
+    """Return an error for each such ordering that the working copy adds, whether direct or indirect."""
     machines = set(remote_nodes(copy.document))
     if not machines:
         return []
@@ -29,10 +30,8 @@ def check_remote_ordering(copy: WorkingCopy) -> list[Report]:
 
 
 def _orderings(cib: Element, connections: set[str]) -> set[tuple[str, str]]:
-    """Return (resource, connection) for each resource that is directly ordered before one of the connections."""
-    orders = cib.iterfind("configuration/constraints/rsc_order")
-    found = {(each.get("first", ""), each.get("then", "")) for each in orders if each.get("then") in connections}
-    for member in cib.iterfind("configuration/resources/group/primitive"):
-        if (name := member.get("id", "")) in connections:
-            found.update((each.get("id", ""), name) for each in member.itersiblings("primitive", preceding=True))
-    return found
+    """Return (resource, connection) for each resource that is ordered before one of the connections."""
+    resources, constraints, tags = (cib.find(f"configuration/{name}") for name in ("resources", "constraints", "tags"))
+    if resources is None or constraints is None:
+        return set()
+    return started_before(resources, constraints, tags, connections)

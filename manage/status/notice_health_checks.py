@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from cib.values.validation_reports import Report
 from ipc.status_notices import Topic
 from manage.status.health_finding import RISK, Finding
 from manage.status.model import ClusterStatus
@@ -17,7 +18,9 @@ _COVERED_BY = {
 """For a notice's code, the codes of the findings that report the same condition."""
 
 
-def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Sequence[Finding]) -> Iterator[Finding]:
+def about_notices(
+    status: ClusterStatus, idle: list[StoppedResources], found: Sequence[Finding], reports: Sequence[Report] = ()
+) -> Iterator[Finding]:
     """Yield a warning for each notice in the cluster status, unless a finding in `found` already reports the same
     problem.
     """
@@ -28,7 +31,8 @@ def about_notices(status: ClusterStatus, idle: list[StoppedResources], found: Se
     groups = ([member.id for member in resource.primitives()] for resource in status.resources)
     explained = stopped | {member for members in groups if not stopped.isdisjoint(members) for member in members}
     explained |= {node.name for node in status.nodes if node.unclean or node.absent}
-    covered = {"repeating": failing, "configuration": misconfigured, "state": explained}
+    in_loop = {name for each in reports if each.code == "constraint.loop" for name in each.resources}
+    covered = {"repeating": failing, "configuration": misconfigured, "state": explained, "ordering-loop": in_loop}
     for text in status.advice:
         topic = topic_of(status, text)
         if not codes.isdisjoint(_COVERED_BY.get(topic.code, ())):

@@ -124,10 +124,10 @@ def test_health_script_runs_the_health_checks(cib):
     assert run(cib, "script run health").out == run(cib, "cluster health").out != ""
 
 
-@pytest.mark.parametrize("line", ["group g d far", "order o d far"])
+@pytest.mark.parametrize("line", ["group g d far", "order o d far", "order o d vpn far"])
 @pytest.mark.parametrize("node", ["far", "n1"])
 def test_connection_cannot_be_ordered_after_a_resource_on_its_own_node(line, node):
-    resources = "primitive far ocf:pacemaker:remote\nprimitive d ocf:heartbeat:Dummy"
+    resources = "primitive far ocf:pacemaker:remote\nprimitive d ocf:heartbeat:Dummy\nprimitive vpn ocf:heartbeat:Dummy"
     root = read(f"node n1\nnode far\n{resources}\nhistory n1 far start 0\nhistory {node} d start 0").root
     root.find(".//node[@uname='far']").attrib.update({"id": "far", "type": "remote"})
     root.find(".//node_state[@uname='far']").attrib.update({"id": "far", "remote_node": "true"})
