@@ -14,6 +14,7 @@ from remoted import crash_cleanup
 from remoted.daemon import run
 
 PORT_VARIABLE = "PCMK_remote_port"
+ADDRESS_VARIABLE = "PCMK_remote_address"
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -34,6 +35,12 @@ def main(argv: list[str] | None = None) -> int:
         f"{DEFAULT_PORT} if that is not set)",
     )
     parser.add_argument(
+        "--address",
+        default=os.environ.get(ADDRESS_VARIABLE, ""),
+        help=f"IP address or host name on which to accept connections (default: ${ADDRESS_VARIABLE}, or all "
+        "addresses if that is not set)",
+    )
+    parser.add_argument(
         "--after-exit",
         action="store_true",
         help="used by systemd: if fencing is disabled, stop any resources that a crashed daemon left running",
@@ -44,7 +51,7 @@ def main(argv: list[str] | None = None) -> int:
     if errors := node_options.option_errors(os.environ):
         sys.stderr.writelines(f"pacekeeper-remoted: {error}\n" for error in errors)
         return exit_codes.CONFIG
-    return run(directories, options.port)
+    return run(directories, options.port, options.address)
 
 
 def _port(text: str) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import itertools
 import os
 import signal
@@ -273,7 +274,7 @@ class RemoteDaemon:
             self._defect.set_result(exit_codes.SOFTWARE)
 
 
-def run(directories: NodeDirectories, port: int) -> int:
+def run(directories: NodeDirectories, port: int, address: str = "") -> int:
     """Run the remote node daemon and return its exit code."""
     follow_rotation()
     try:
@@ -295,8 +296,14 @@ def run(directories: NodeDirectories, port: int) -> int:
     except OSError as error:
         return _refuse(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}")
     try:
-        bound = bind(port)
+        bound = bind(port, address)
     except OSError as error:
+        if address and error.errno != errno.EADDRINUSE:
+            return _refuse(
+                exit_codes.UNAVAILABLE,
+                f"cannot listen on '{address}': {error.strerror}. Set PCMK_remote_address or --address to an address "
+                "of this machine",
+            )
         text = f"cannot listen on port {port} ({os.strerror(error.errno or 0)})"
         return _refuse(
             exit_codes.UNAVAILABLE,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import socket
 import ssl
 from collections import Counter
@@ -25,11 +26,28 @@ SHORTAGE_S = 0.1
 _decode: Callable[[bytes], IncomingMessage] = msgpack_decoder(IncomingMessage)
 
 
-def bind(port: int) -> socket.socket:
-    """Listen on all addresses. Raises OSError."""
+def bind(port: int, address: str = "") -> socket.socket:
+    """Listen on an IP address, on one address of a host name, or by default on all addresses. Raises OSError.
+
+    IPv6 is preferred, as in Pacemaker. An IPv6 socket also accepts IPv4 clients where possible.
+    """
     both = socket.has_dualstack_ipv6()
-    family = socket.AF_INET6 if both else socket.AF_INET
-    bound = socket.create_server(("", port), family=family, dualstack_ipv6=both, backlog=HANDSHAKES_MAX)
+    try:
+        found = socket.getaddrinfo(address or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+    except UnicodeError:
+        raise socket.gaierror(socket.EAI_NONAME, "invalid host name") from None
+    preferred = socket.AF_INET6 if both else socket.AF_INET
+    found.sort(key=lambda each: each[0] != preferred)
+    while True:
+        family, _, _, _, place = found.pop(0)
+        try:
+            bound = socket.create_server(
+                place, family=family, dualstack_ipv6=both and family == preferred, backlog=HANDSHAKES_MAX
+            )
+            break
+        except OSError as error:
+            if not found or error.errno == errno.EADDRINUSE:
+                raise
     bound.setblocking(False)
     return bound
 
