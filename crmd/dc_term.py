@@ -345,6 +345,7 @@ class DcTerm:
 
     def others_changed(self, change: OthersChanged, now: Milliseconds) -> None:
         """Abort the transition if an external CIB change affects scheduling."""
+        self.coordinator.clients.dampening.check_delays(now)
         if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 

@@ -29,6 +29,8 @@ UNFENCED = "#node-unfenced"
 DIGESTS_ALL, DIGESTS_SECURE = "#digests-all", "#digests-secure"
 """Digests of the device parameters with which the node was unfenced."""
 PROMOTION_SCORE = "master-"
+DELAY = "#delay:"
+"""The name prefix under which an attribute update sets the attribute's dampening delay, in milliseconds."""
 UTILIZATION = "#utilization:"
 """The name prefix of a transient utilization attribute everywhere but in the CIB, which has a separate set for them."""
 

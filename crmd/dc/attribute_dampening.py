@@ -15,6 +15,7 @@ from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.messages import Done, UpdateAttribute
 from crmd.outbox import SendToMembers
 from crmd.peer_messages import WAITING_VALUES, Dampened, ForwardAnswer, Term
+from crmd.recorded.attribute_delays import stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
@@ -28,6 +29,8 @@ class _Waiting:
 
     number: int
     values: dict[str, str | None] = field(default_factory=dict)
+    delays: dict[str, int | None] = field(default_factory=dict)
+    """The stored delay that applied when each node's value was queued."""
     askers: list[tuple[str, int]] = field(default_factory=list)
     """The requests to answer after the write. Members resend unanswered requests to the next DC."""
 
@@ -55,12 +58,20 @@ class Dampening:
                 self._last += 1
                 waiting = self._waiting[request.name] = _Waiting(self._last)
             waiting.values[request.node] = request.value
+            waiting.delays[request.node] = stored_delay_ms(self._cib, request.node, request.name)
             self._broadcast(Dampened(self._term, request.name, request.node, request.value))
             self._outbox.timer(DAMPEN_TIMER.of(waiting.number), now + request.dampen_ms)
         if waiting is not None:
             waiting.askers.append((origin, number))
         else:
             self._outbox.send(origin, ForwardAnswer(number, Done(request.id, changed=False)))
+
+    def check_delays(self, now: Milliseconds) -> None:
+        """End the wait of each attribute whose stored delay has changed, as Pacemaker does."""
+        for name, waiting in list(self._waiting.items()):
+            if any(stored_delay_ms(self._cib, node, name) != delay for node, delay in waiting.delays.items()):
+                self._outbox.cancel(DAMPEN_TIMER.of(waiting.number))
+                self.flush(waiting.number, now)
 
     def flush(self, number: int, now: Milliseconds) -> None:
         """Write an attribute's queued values after its delay has expired, and answer the waiting requests."""

@@ -40,7 +40,7 @@ load TLS.
 VALUE_MAX = 4096
 ATTRIBUTES_MAX = 1000
 """The number of permanent or transient attributes per node above which a remote node cannot add more."""
-_NAME = re.compile(r"(?:#health|#utilization:\w|[A-Za-z0-9_])[\w.:#+@/-]{0,255}", re.ASCII)
+_NAME = re.compile(r"(?:#health|#utilization:\w|#delay:|[A-Za-z0-9_])[\w.:#+@/-]{0,255}", re.ASCII)
 _STEERING = re.compile(r"(shutdown|terminate|standby|maintenance|(fail-count-|last-failure-|#).*)", re.IGNORECASE)
 _PAIRS = {
     "forever": ("nodes", finder("instance_attributes/nvpair")),

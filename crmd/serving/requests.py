@@ -18,6 +18,7 @@ from cib.errors import CibError
 from cib.operations import read
 from cib.replica_messages import Outcome
 from cib.requests import Request as CibRequest
+from cib.values.attribute_names import DELAY
 from crmd.dc.ha_cf_rollout import NOT_ALL
 from crmd.dc.service_reloads import NOT_SUPPORTED
 from crmd.events import ClientAsked, ToClient, ToExecutor
@@ -50,6 +51,7 @@ from crmd.messages import (
 )
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import DAMPENING, ERRANDS, FILES, SERVICE_RELOADS, Forward, ForwardAnswer
+from crmd.recorded.attribute_delays import set_delay, stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
@@ -274,6 +276,12 @@ class ToolRequests:
             # target.
             self._close(number, Failed(request.id, exit_codes.NO_SUCH, f"node '{node}' is not known"))
             return
+        if request.name.startswith(DELAY) and node in (self._me, *self._cib.node_names()):
+            change = set_delay(request.name.removeprefix(DELAY), request.value or "")
+            self._outbox.put(ToolWrite(number, (change,), user, program, False))
+            return
+        if not request.private and (delay_ms := stored_delay_ms(self._cib, node, request.name)) is not None:
+            request = msgspec.structs.replace(request, dampen_ms=delay_ms)
         # The DC must learn of an update that overtakes a dampened value, or it would write the old value afterwards.
         if (request.dampen_ms or self._waits(node, request.name)) and self._may_wait(request, user):
             passed = msgspec.structs.replace(request, node=node, private=False)

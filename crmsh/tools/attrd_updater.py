@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 import sys
 
-from cib.values.attribute_names import UTILIZATION, transient_place
+from cib.values.attribute_names import DELAY, UTILIZATION, transient_place
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
+from crmd.client_errors import ClientError
 from crmsh.invocation.cib_selection import acting_user, is_live, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positional_arguments, utilization_name
@@ -25,13 +26,19 @@ TOOL = Tool(
         Option(
             "pattern",
             ("-P", "--pattern"),
-            "with -U or -D: update or delete all attributes whose names match REGEX",
+            "with -U, -B, -Y or -D: update or delete all attributes whose names match REGEX",
             REQUIRED,
             "REGEX",
         ),
         Option("update", ("-U", "--update", "-v"), "set this value", REQUIRED, "VALUE"),
-        Option("update-both", ("-B", "--update-both"), "same as --update", REQUIRED, "VALUE"),
-        Option("update-delay", ("-Y", "--update-delay"), "ignored: pass --delay with each update"),
+        Option(
+            "update-both", ("-B", "--update-both"), "set this value, and store --delay as -Y does", REQUIRED, "VALUE"
+        ),
+        Option(
+            "update-delay",
+            ("-Y", "--update-delay"),
+            "store --delay for all later updates of the attribute, and write any waiting values if the delay changes",
+        ),
         Option("query", ("-Q", "--query"), "print the value"),
         Option("delete", ("-D", "--delete"), "remove the attribute"),
         Option("refresh", ("-R", "--refresh"), "ignored: the CIB is already up to date"),
@@ -81,13 +88,17 @@ def _answer(call: ToolCall) -> int:
         )
     # The last command wins: fence agents pass -Q before -U.
     command = next((key for key, _ in reversed(given.given) if key in _COMMANDS), "query")
+    if given.has("update-delay") and not any(map(given.has, _COMMANDS)):
+        command = "update-delay"
     changes = command != "query"
-    if (given.has("refresh") or given.has("update-delay")) and not changes and not given.has("query"):
+    if command == "update-delay" and not given.get("delay"):
+        raise UsageError("--update-delay requires --delay")
+    if given.has("refresh") and not changes and not given.has("query"):
         return 0
     if not given.get("name") and not given.get("pattern"):
         raise UsageError("Command requires --name or --pattern argument")
     if given.has("pattern") and not changes:
-        raise UsageError("--pattern works with -U, -B and -D; a query needs --name")
+        raise UsageError("--pattern works with -U, -B, -Y and -D; a query needs --name")
     if changes and not is_live():
         text = "this would change the running cluster, but CIB_file or CIB_shadow selects an offline copy of the CIB"
         raise Failure(UNSAFE, f"{text}: use 'crm_attribute -l reboot' to change the copy")
@@ -100,7 +111,12 @@ def _answer(call: ToolCall) -> int:
         private = given.has("private")
         lifetime: Lifetime = "forever" if given.get("lifetime") == "forever" and not private else "reboot"
         dampen_ms = _delay_ms(given.get("delay"))
+        stores_delay = given.get("delay") and (command == "update-both" or given.has("update-delay"))
         for name in names:
+            if stores_delay and lifetime == "reboot" and not private:
+                _store_delay(client, name, dampen_ms, is_required=command == "update-delay")
+            if command == "update-delay":
+                continue
             client.update_attribute(
                 utilization_name(name, client) if given.has("utilization") else name,
                 value,
@@ -111,6 +127,15 @@ def _answer(call: ToolCall) -> int:
                 private=private,
             )
     return 0
+
+
+def _store_delay(client: Client, name: str, delay_ms: int, *, is_required: bool) -> None:
+    """Store an attribute's delay. Unless `is_required`, a user who may set only the value is not rejected."""
+    try:
+        client.update_attribute(DELAY + name, str(delay_ms), node=attribute_node(""), lifetime="reboot")
+    except ClientError as error:
+        if is_required or error.rc != exit_codes.INSUFFICIENT_PRIVILEGES:
+            raise
 
 
 def _delay_ms(text: str) -> int:
@@ -146,7 +171,7 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
     names = [name for kind, _, name in places if kind == wanted]
     pairs = elements_at(client, f"{_states(node)}/transient_attributes/{wanted}/nvpair", "nvpair")
     names += [pair.get("name", "") for pair in pairs]
-    found = [name for name in dict.fromkeys(names) if pattern.search(name)]
+    found = [name for name in dict.fromkeys(names) if pattern.search(name) and not name.startswith(DELAY)]
     if not found:
         raise Failure(NO_SUCH, f"no attribute matches '{call.given.get('pattern')}'")
     return found

@@ -107,6 +107,9 @@ def test_private_attributes_are_replicated_but_not_written_to_the_cib(tmp_path: 
         assert nodes.do("node2", "attrd_updater -n lsn") == 'name="lsn" host="node2" value=""'
         assert nodes.do("node2", "attrd_updater -n lsn -N node1 -q") == 'a "b" <c>'
 
+        nodes.do("node2", "attrd_updater -n slow -Y -d 1h; attrd_updater -n slow -U 1")
+        assert (nodes.do("node2", "attrd_updater -n slow -q"), nodes.in_cib("node2", "slow")) == ("1", False)
+
         nodes.do("node2", "attrd_updater -p -n lsn -U 8; heartbeat stop")
         nodes.start("node2", seen_by="node1")
         assert nodes.do("node2", "attrd_updater -n lsn -A -q") == 'a "b" <c>'
