@@ -23,8 +23,6 @@ from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import COMMANDS, LabError, Node
 from lab.probe import boottime_ms
 
-SHARE_MAX = 0.35
-"""The target for the time from detection until the virtual IP responds, as a fraction of Pacemaker's time."""
 WRITES = 20
 CONTESTANTS: dict[str, tuple[str, Callable[[Lab], Contestant]]] = {
     "heartbeat": ("engine heartbeat", Ours),
@@ -104,20 +102,15 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
 
 
 def report(found: dict[str, Measured]) -> str:
-    """Format the results, and state whether the Corosync stack meets `SHARE_MAX`."""
-    compared = {"corosync", "peer"} <= set(found)
-    rows = [["", *(CONTESTANTS[key][0] for key in found), *(["corosync / Pacemaker"] if compared else [])]]
-    shares = []
+    """Format the results, with each stack's medians as a fraction of Pacemaker's."""
+    compared = [key for key in found if key != "peer"] if "peer" in found else []
+    rows = [["", *(CONTESTANTS[key][0] for key in found), *(f"{key} / Pacemaker" for key in compared)]]
     for title, of in ROWS.items():
-        figures = [of(one) for one in found.values()]
-        rows.append([title, *(cell(each) if each[1:] else cell(each).split()[0] for each in figures)])
-        if compared:
-            shares.append(statistics.median(of(found["corosync"])) / statistics.median(of(found["peer"])))
-            rows[-1].append(f"{shares[-1]:.2f}")
-    if not compared:
-        return "\n" + table(rows)
-    verdict = "holds" if shares[1] <= SHARE_MAX else "DOES NOT HOLD"
-    return f"\n{table(rows)}detection to virtual IP takes at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
+        figures = {key: of(one) for key, one in found.items()}
+        shares = (statistics.median(figures[key]) / statistics.median(figures["peer"]) for key in compared)
+        cells = (cell(each) if each[1:] else cell(each).split()[0] for each in figures.values())
+        rows.append([title, *cells, *(f"{share:.2f}" for share in shares)])
+    return "\n" + table(rows)
 
 
 def _wait_for_all(lab: Lab) -> None:

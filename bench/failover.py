@@ -3,7 +3,7 @@
 usage: python -m bench.failover [--runs N] [--only ours|ours-debian-agents|peer]
 
 The cluster keeps running between runs. The failed node is restarted, and the next power cut hits the node that took
-over, which is also the DC. A client that connects every 20 ms measures the availability.
+over, which is also the DC. A client connects to the virtual IP every 2 ms, and requests the page every 20 ms.
 """
 
 import argparse
@@ -27,6 +27,7 @@ from lab.probe import boottime_ms
 
 NODES = ("node1.example.com", "node2.example.com")
 CLOSED_PORT = 9
+ADDRESS_PERIOD_MS = 2
 ANSWER_S = 60.0
 SETTLE_S = 0.5
 
@@ -196,7 +197,7 @@ def active_node(lab: Lab) -> str:
 
 def client_of(lab: Lab) -> Recording:
     """Start a client that probes the virtual IP and the web page until it is closed."""
-    command = [sys.executable, "-m", "lab.probe", service.ADDRESS, "80", str(CLOSED_PORT)]
+    command = [sys.executable, "-m", "lab.probe", service.ADDRESS, "80", str(CLOSED_PORT), str(ADDRESS_PERIOD_MS)]
     return Recording(lab.client.spawn(["env", f"PYTHONPATH={Path(__file__).parent.parent}", *command]))
 
 

@@ -3,9 +3,9 @@
 usage: python -m bench.shortest [--runs N] [--calm MINUTES [--burners N]]
 
 Both products use real-time scheduling and tolerate 300 ms of silence. keepalived uses `advert_int 0.1` and priority
-254, which gives three intervals and a negligible skew (keepalived.conf(5)). Pacekeeper uses that deadtime and the
-keepalive that `crm cluster timing` sets. Failover is timed from the power cut until a client that connects every 20 ms
-gets a response.
+254, which gives three intervals and a negligible skew (keepalived.conf(5)). Pacekeeper uses that deadtime, both with
+the same heartbeat interval and with the keepalive that `crm cluster timing` sets. Failover is timed from the power cut
+until a client that connects every 2 ms gets a response.
 
 With --calm, no fault is injected. Both products run on the same two nodes while other processes saturate the CPUs.
 """
@@ -31,6 +31,7 @@ from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
 
 SILENCE_MS = 300
+ADVERT_MS = 100
 SHORTEST_MS = 150
 """The shortest deadtime that `crm cluster timing` proposes."""
 OTHER_ADDRESS = "172.16.20.101"
@@ -85,6 +86,9 @@ def compare(program: str | None, runs: int) -> str:
     makers: dict[str, Callable[[Lab], Start]] = {
         f"Pacekeeper, deadtime {SHORTEST_MS} ms": lambda lab: _ours(lab, SHORTEST_MS),
         f"Pacekeeper, deadtime {SILENCE_MS} ms": lambda lab: _ours(lab, SILENCE_MS),
+        f"Pacekeeper, deadtime {SILENCE_MS} ms, keepalive {ADVERT_MS} ms": lambda lab: _ours(
+            lab, SILENCE_MS, ADVERT_MS
+        ),
     }
     if program is not None:
         makers["keepalived, advert_int 0.1"] = lambda lab: _keepalived(lab, program, service.ADDRESS)
@@ -124,7 +128,7 @@ def calm(program: str | None, minutes: float, burners: int) -> str:
     """Count how often each product wrongly declares a healthy peer lost."""
     with ExitStack() as stack:
         lab = stack.enter_context(Lab.create(NODES))
-        starts = [_ours(lab, SILENCE_MS)]
+        starts = [_ours(lab, SILENCE_MS, ADVERT_MS)]
         signs = {"Pacekeeper": (LOG, "[peer.lost "), "Pacekeeper, 'nearly lost'": (LOG, "[node.long_pause ")}
         if program is not None:
             starts.append(_keepalived(lab, program, OTHER_ADDRESS))
@@ -153,9 +157,9 @@ def _ticks() -> tuple[int, int]:
     return ticks[3] + ticks[4], sum(ticks)
 
 
-def _ours(lab: Lab, deadtime_ms: int) -> Start:
+def _ours(lab: Lab, deadtime_ms: int, keepalive_ms: int = 0) -> Start:
     cluster = Ours(lab)
-    times = {"keepalive": deadtime_ms // 7, "warntime": deadtime_ms // 2, "deadtime": deadtime_ms}
+    times = {"keepalive": keepalive_ms or deadtime_ms // 7, "warntime": deadtime_ms // 2, "deadtime": deadtime_ms}
     text = re.sub(
         rf"^({'|'.join(times)}) .*", lambda line: f"{line[1]} {times[line[1]]}ms", ha_cf(list(NODES)), flags=re.M
     )

@@ -1,10 +1,10 @@
 """An availability probe that opens a connection to a service every 20 ms, with a timeout of 100 ms.
 
-usage: python -m lab.probe HOST PORT [CLOSED_PORT]
+usage: python -m lab.probe HOST PORT [CLOSED_PORT [ADDRESS_PERIOD_MS]]
 
 It prints `SENT ENDED KIND OK` for each attempt, with times in milliseconds of CLOCK_BOOTTIME. KIND is `page` for an
 HTTP request, which must return status 200. It is `address` for a connection to CLOSED_PORT, where a refusal proves that
-a node has the IP address.
+a node has the IP address. ADDRESS_PERIOD_MS sets another interval for those connections.
 """
 
 import contextlib
@@ -39,23 +39,23 @@ class ConnectionAttempt:
 class Probe:
     """The event loop that starts connection attempts and reports their results."""
 
-    def __init__(self, host: str, port: int, closed_port: int | None) -> None:
-        self._targets = [("page", (host, port))]
+    def __init__(self, host: str, port: int, closed_port: int | None = None, address_ms: int = PERIOD_MS) -> None:
+        self._targets = [("page", (host, port), PERIOD_MS)]
         if closed_port is not None:
-            self._targets.append(("address", (host, closed_port)))
+            self._targets.append(("address", (host, closed_port), address_ms))
         self._selector = selectors.DefaultSelector()
 
     def run(self) -> None:
         """Probe until the process is killed or its output is closed."""
-        following = boottime_ms()
+        due = {kind: boottime_ms() for kind, _, _ in self._targets}
         while True:
             now = boottime_ms()
-            if now >= following:
-                for kind, target in self._targets:
+            for kind, target, period_ms in self._targets:
+                if now >= due[kind]:
                     self._begin(kind, target, now)
-                following = max(following + PERIOD_MS, now)
+                    due[kind] = max(due[kind] + period_ms, now)
             self._expire(now)
-            for key, _ in self._selector.select(max(0, following - boottime_ms()) / 1000):
+            for key, _ in self._selector.select(max(0, min(due.values()) - boottime_ms()) / 1000):
                 self._advance(key.data)
 
     def _begin(self, kind: str, target: tuple[str, int], now: int) -> None:
@@ -109,9 +109,8 @@ def report(attempt: ConnectionAttempt, ok: bool) -> None:
 
 def main() -> None:
     """Probe the address on the command line until interrupted."""
-    closed = int(sys.argv[3]) if len(sys.argv) > 3 else None
     with contextlib.suppress(KeyboardInterrupt, BrokenPipeError):
-        Probe(sys.argv[1], int(sys.argv[2]), closed).run()
+        Probe(sys.argv[1], *map(int, sys.argv[2:])).run()
 
 
 if __name__ == "__main__":
