@@ -87,6 +87,12 @@ class OpenIncidents:
         self._merge(incident, target)
         return target
 
+    def rest(self) -> None:
+        """Record that the cluster is idle. A later failure is not part of an earlier recovery."""
+        for incident in self._all.values():
+            incident.is_resting = True
+        self.of_failure.clear()
+
     def end(self, incidents: Iterable[Incident]) -> None:
         """Close incidents, and set their end times."""
         for incident in incidents:
@@ -95,7 +101,7 @@ class OpenIncidents:
             incident.ended = max(last, incident.steps[-1].at, *(each.back_at for each in incident.outages))
             incident.is_resting = False
         self.of_node = {node: each for node, each in self.of_node.items() if not each.ended}
-        self.of_failure.clear()
+        self.of_failure = {place: each for place, each in self.of_failure.items() if not each.ended}
 
     def _with_cause(self, cause: Cause) -> Incident | None:
         event = cause.event

@@ -33,6 +33,11 @@ FENCING_MS = 5000
 """A node may have lost power this long before its fencing is confirmed."""
 RESTART_MS = 300_000
 """A requested stop is recorded as a restart, with downtime, if the service runs again within this time."""
+BUSY_OPEN_MS = 300_000
+"""An incident of this age ends once its services are back, even if the cluster is not idle.
+
+Otherwise the open incidents of a cluster that never rests would grow without limit.
+"""
 LATE_MS = 2000
 """How far a service report may lag behind the agents. An operation appears in the CIB only after a second."""
 
@@ -398,11 +403,13 @@ class IncidentBuilder:
             self._withdraw(name)
 
     def _close_finished(self) -> list[Incident]:
-        if not self._is_idle or self._incidents.untraced:
+        if self._incidents.untraced:
             return []
-        for incident in self.open:
-            incident.is_resting = True
         over = [each for each in self.open if all(outage.back_at for outage in each.outages)]
+        if self._is_idle:
+            self._incidents.rest()
+        else:
+            over = [each for each in over if self._changed_at - each.began > BUSY_OPEN_MS]
         self._incidents.end(over)
         for incident in over:
             incident.left = self._left_to_do(incident)

@@ -88,6 +88,17 @@ def test_recovery_between_two_observations_is_recorded():
     assert incident.left == ["run 'crm resource cleanup mail'"]
 
 
+@pytest.mark.parametrize("fails", [False, True], ids=["restarts", "failures"])
+def test_incidents_end_in_a_cluster_that_is_never_idle(fails):
+    chronicle, ended = watching(), []
+    for at in range(60_000, 101 * 60_000, 60_000):
+        failure = [done(at, "monitor", "n3", "gone")] * fails
+        facts = [*failure, done(at + 200, "stop", "n3"), done(at + 400, "start", "n3")]
+        ended += look(chronicle, facts, mail("n3"), at + 700, idle=False)
+        assert sum(len(each.outages) for each in chronicle.open) <= 6
+    assert sum(len(each.outages) for each in (*ended, *chronicle.open)) == 100
+
+
 def test_failed_attempts_keep_the_incident_open_until_manual_recovery():
     chronicle = watching()
     facts = [done(10_000, "monitor", "n3", "gone"), *(done(at, "start", "n2", "no disk") for at in (11_000, 12_000))]
