@@ -18,14 +18,14 @@ DELAY_MAX_MS = 2**31 - 1
 
 def set_delay(name: str, milliseconds: str) -> Request:
     """Return the request that stores an attribute's delay for all nodes."""
-    entry = tag(_TAG, [("id", f"delay-{name.encode().hex()}"), ("name", name), ("milliseconds", milliseconds)])
+    entry = tag(_TAG, [("id", f"delay-{name.encode().hex()}"), ("attribute", name), ("milliseconds", milliseconds)])
     return Request("modify", section="status", xml=f"<status>{entry}/></status>".encode(), allow_create=True)
 
 
 def stored_delay_ms(cib: CibView, node: str, name: str) -> int | None:
     """Return the delay that was stored for a node's attribute, or None if there is none."""
     name = name.removeprefix(UTILIZATION)
-    shared = (each for each in cib.document.root.iterfind(f"status/{_TAG}") if each.get("name") == name)
+    shared = (each for each in cib.document.root.iterfind(f"status/{_TAG}") if each.get("attribute") == name)
     text = cib.transient(node).get(DELAY + name) or next((each.get("milliseconds") for each in shared), None)
     delay = leading_integer(text)
     return None if delay is None else max(0, min(delay, DELAY_MAX_MS))
