@@ -565,7 +565,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             if (action := node_options.panic_action(os.environ)) != "reboot":
                 text = f"Performing {node_options.PANIC_ACTION}={action} instead of a plain reboot"
                 self.note(Note("critical", "node.panic", text, {"action": action}))
-            self._log.close()
+            self._log.close_before_reset()
             refused = reboot_machine()
         self._children.kill_all()
         if self._ended is not None and not self._ended.done():

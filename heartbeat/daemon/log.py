@@ -80,6 +80,16 @@ class Log:
         self._lines.put(None)
         self._writer.join(1.0)
 
+    def close_before_reset(self) -> None:
+        """Flush the queued lines, waiting only briefly because other nodes may be about to start this node's resources.
+
+        A hung disk, as after storage fencing, costs 30 ms. The wait is split into steps, so that the writer still gets
+        a turn on an overloaded machine.
+        """
+        self._lines.put(None)
+        for _ in range(15):
+            self._writer.join(0.002)
+
     def _write(self) -> None:
         while (item := self._lines.get()) is not None:
             note, line = item

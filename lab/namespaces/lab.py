@@ -312,12 +312,19 @@ class Lab:
         return at
 
     def note_own_end(self, name: str) -> None:
-        """Watch a node and add a journal entry when it powers itself off."""
+        """Watch a node and add a journal entry when it powers itself off.
+
+        Until then, `Logged` resources do not start. A real reset is immediate, but the kernel needs an unbounded time
+        to end a lab node's processes, so the journal could otherwise show a failover before the power-off.
+        """
+        hold = self.journal.with_name("hold-starts")
+        hold.touch()
         process = os.pidfd_open(self.nodes[name].pid)
 
         def wait() -> None:
             select.select([process], [], [])
             self.note(f"{boottime():.2f} {name} - power-off")
+            hold.unlink(missing_ok=True)
             os.close(process)
 
         threading.Thread(target=wait, name=f"power-watch-{name}", daemon=True).start()

@@ -75,9 +75,10 @@ def test_cluster_recovers_from_faults_during_fencing(make_cluster: ClusterMaker)
         lab.start(["node2"])
 
 
-def test_node_falsely_reported_as_fenced_goes_down_before_its_resources_fail_over(
+def test_node_falsely_reported_as_fenced_resets_itself_and_its_resources_fail_over(
     make_cluster: ClusterMaker,
 ) -> None:
+    """The order of the two events is checked in tests/unit/crmd/test_false_fencing_success.py."""
     cluster = make_cluster(2)
     lab, since = cluster.lab, boottime_ms()
     lab.fencing_lies_first = 1

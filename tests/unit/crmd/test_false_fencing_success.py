@@ -1,0 +1,34 @@
+"""A node that survives its fencing resets itself before its resources start elsewhere."""
+
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+from crmd.dc.fencing_requests import OWN_REBOOT_MS
+from crmd.messages import Fence
+from heartbeat.daemon import base_daemon, log
+from tests.unit.crmd.stack import everything_runs_once, two
+
+
+def test_failover_leaves_the_target_time_to_reset_itself(monkeypatch):
+    cluster = two(stonith=True)
+    (target,) = set(cluster.names) - {cluster.acting_dc()}
+    resource = next(name for name in "ab" if cluster.where(name) == [target])
+    monkeypatch.setattr(cluster.power, "_switch", lambda *_: True)
+    cluster.ask(cluster.acting_dc(), Fence(1, target, "reboot"))
+    cluster.run_until(lambda: any(f"{target} reset: " in line for line in cluster.trace))
+    cluster.run(60)
+    assert cluster.started(resource) == 1
+    cluster.crash_and_view(target)
+    cluster.run(5000)
+    everything_runs_once(cluster)
+
+
+def test_hung_log_does_not_use_up_that_time(monkeypatch, tmp_path):
+    waits, writer = [], Mock()
+    writer.join = waits.append
+    monkeypatch.setattr(log, "threading", SimpleNamespace(Thread=lambda **_: writer))
+    monkeypatch.setattr(base_daemon, "reboot_machine", reboot := Mock())
+    daemon = Mock(_log=log.Log("n1", None, None, None, tmp_path / "output"))
+    base_daemon.BaseDaemon._reboot(daemon, "fenced")  # noqa: SLF001
+    assert reboot.called
+    assert sum(waits) * 1000 < OWN_REBOOT_MS / 2
