@@ -10,6 +10,7 @@ from ipaddress import ip_address
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.document import Document
 from crmd.client import ClientError
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
@@ -17,6 +18,7 @@ from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.file_changes import NodeNow
 from heartbeat.ip_addresses import is_link_local, on_device
 from host.health.node_consistency import Aspect, compare, refused_nodes
+from host.health.node_inspection import addresses_by_node
 from host.joining import ca_distribution
 from host.joining.host_facts import addresses_of, interfaces, other_software
 from host.joining.join_checks import about_resolving
@@ -26,7 +28,7 @@ from ipc.files.node_directories import NodeDirectories
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.cib_backend import BackendError
 from manage.common.suggested_fix import Remedy
-from manage.status.health_finding import RISK, WELL, WRONG
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG
 from manage.status.health_finding import Finding as Line
 
 
@@ -61,7 +63,10 @@ def check(session: ShellSession, arguments: list[str]) -> None:
             "full-size packets from this node reach the other nodes",
             _converted(about_packets(_address_pairs(own, others))),
         ),
-        Aspect("node names resolve to the correct addresses on this node", _converted(_names(here, others))),
+        Aspect(
+            "node names resolve to the correct addresses on this node",
+            tuple(wrong_names(session.backend.parsed(), here, others)),
+        ),
         Aspect("no other cluster software is on this machine", _converted(other_software(but_corosync=on_corosync))),
     ]
     watchdogs = check_fencing_watchdogs(session.backend.parsed(), told.members)
@@ -107,8 +112,20 @@ def _address_pairs(own: NodeNow | None, others: dict[str, NodeNow]) -> list[Addr
     return list(ways.values())
 
 
-def _names(here: str, others: dict[str, NodeNow]) -> Iterator[Finding]:
-    for name, now in others.items():
-        yield from about_resolving(
-            here, name, addresses_of(name), [link.address for link in now.all_links if link.address]
-        )
+def wrong_names(document: Document, here: str, others: dict[str, NodeNow]) -> Iterator[Line]:
+    """Report the node names that resolve to none of that node's addresses.
+
+    A name often resolves to an address outside the cluster links, so such a node is asked for all its addresses.
+    """
+    resolved = {name: addresses_of(name) for name in others}
+    suspects = [
+        name
+        for name, now in others.items()
+        if any(about_resolving(here, name, resolved[name], [link.address for link in now.all_links if link.address]))
+    ]
+    reported = addresses_by_node(document, suspects)
+    for name in suspects:
+        if own := reported.get(name):
+            yield from _converted(about_resolving(here, name, resolved[name], own))
+        else:
+            yield Line(UNSEEN, f"the name {name} was not checked, because that node did not report its addresses")

@@ -139,6 +139,16 @@ def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
     return msgspec.structs.replace(finding, text=text, summary=summary, code=code, facts=facts)
 
 
+def addresses_by_node(document: Document, nodes: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """Ask nodes for all their IP addresses. Nodes that do not report any are omitted."""
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
+        return _reported_addresses(dict(zip(nodes, pool.map(partial(_ask, document), nodes), strict=True)))
+
+
+def _reported_addresses(observations: dict[str, list[Observation]]) -> dict[str, tuple[str, ...]]:
+    return {node: each.own for node, seen in observations.items() for each in seen if each.own}
+
+
 def _ask(document: Document, node: str) -> list[Observation]:
     try:
         output = inspect_node(document, node)
@@ -158,7 +168,7 @@ def _not_checked(why: str) -> Observation:
 
 
 def _wrong_hosts_entries(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
-    own = {member: addresses for member, seen in sights.items() for sight in seen if (addresses := sight.own)}
+    own = _reported_addresses(sights)
     for member, seen in sights.items():
         for name, address in (each for sight in seen for each in sight.names.items()):
             for found in about_resolving(member, name, [address], own.get(name, ())):
