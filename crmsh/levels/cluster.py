@@ -22,7 +22,6 @@ from ipc import entry_points
 from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
-from manage.actions.edit_configuration import set_property
 from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, run_on
 from manage.cib_backend import BackendError
 from manage.text_diff import differences
@@ -44,6 +43,7 @@ if TYPE_CHECKING:
         cluster_leave,
         cluster_lock,
         cluster_remote_nodes,
+        cluster_rename,
         cluster_restart,
         cluster_rolling_restart,
         cluster_timing,
@@ -71,6 +71,7 @@ else:
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
     cluster_lock = on_demand("crmsh.levels.cluster_lock")
     cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
+    cluster_rename = on_demand("crmsh.levels.cluster_rename")
     cluster_restart = on_demand("crmsh.levels.cluster_restart")
     cluster_rolling_restart = on_demand("crmsh.levels.cluster_rolling_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
@@ -364,12 +365,6 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     session.report(document, "\n".join(lines))
 
 
-def rename(session: ShellSession, arguments: list[str]) -> None:
-    """Set the cluster-name property."""
-    set_property(session.backend, "cluster-name", arguments[0], session.force)
-    session.info(f"the cluster is now named {arguments[0]}")
-
-
 def wait(session: ShellSession, arguments: list[str]) -> None:
     """Wait until the controller is reachable and the cluster is idle."""
     if arguments and not is_number(arguments[0]):
@@ -438,8 +433,8 @@ LEVEL = Level(
                 arguments=("file",), example="backup /root/cluster.tar.gz"),
         Command("restore", cluster_backup.restore, "restore [-y] FILE [OLD=NEW…]", "restore this node from a backup",
                 arguments=("file", ""), example="restore /root/cluster.tar.gz"),
-        Command("rename", rename, "rename NAME", "rename the cluster", minimum=1, maximum=1, changes=True,
-                example="rename shop"),
+        Command("rename", cluster_rename.rename, "rename NAME", "rename the cluster", minimum=1, maximum=1,
+                changes=True, example="rename shop"),
         Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
                 "replace the cluster's authentication key without downtime", maximum=1, changes=True,
                 arguments=("--remote",), example="rotate-key"),

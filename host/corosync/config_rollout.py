@@ -25,6 +25,7 @@ from manage.actions.watchdog_fencing import relied_on
 from manage.common.tool_error import Failure
 
 ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
+NAME_PATH = "totem.cluster_name"
 _KNET = ("", "knet")
 _IN_FORCE_S = 30.0
 _POLL_S = 0.2
@@ -106,6 +107,13 @@ class Rollout:
             self._put(text, trial=trial)
             if not trial:
                 self._reload()
+
+    def change_at_restart(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
+        """Like `change`, but without a reload, for a setting that Corosync reads only when it starts."""
+        with local_corosync.conf_errors_as_failure():
+            text = edit(self.text)
+        self._refuse_risks(text)
+        self._put(text, trial=trial)
 
     def move(self, name: str, addresses: Mapping[int, str], *, trial: bool = False) -> None:
         """Change a node's addresses on the given Corosync links.

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from msgspec.structs import replace
 
 from heartbeat.file_changes import RingNow
-from host.corosync.config_rollout import ENCRYPTION_PATHS
+from host.corosync.config_rollout import ENCRYPTION_PATHS, NAME_PATH
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, WRONG, Finding
 
@@ -34,8 +34,8 @@ def about_files(rings: Rings) -> Iterator[Finding]:
         advice = advise("Apply the settings that need no restart", "crm corosync reload")
         if keys:
             advice = advise("Do not reload Corosync before the key files match")
-        elif any(path.startswith(ENCRYPTION_PATHS) for each in late.values() for path in each):
-            risk = "A reload may cause the loss of a node, and a restart outside maintenance mode stops all services."
+        elif any(path.startswith((*ENCRYPTION_PATHS, NAME_PATH)) for each in late.values() for path in each):
+            risk = "A reload cannot apply this safely, and a restart outside maintenance mode stops all services."
             instruction = "Restart all nodes, with 'crm maintenance on' before and 'crm maintenance off' afterwards"
             advice = advise(instruction, "crm cluster restart", "--all", risk=risk)
         yield Finding.of(RISK, "machines.corosync-pending", summary, paths, remedy=advice)
