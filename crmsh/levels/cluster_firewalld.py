@@ -8,39 +8,33 @@ import shutil
 from crmsh.levels.cluster_info import machine_setup
 from crmsh.levels.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
+from host.joining import firewalld
+from ipc.files.node_directories import NodeDirectories
 from manage.actions.run_on_nodes import command_error_text, run_on
+from manage.common.option_parser import Option
 
 STAGE = "firewalld"
+OPTION = Option("firewalld", ("--firewalld",))
 _OWN, _COROSYNC = "pacekeeper", "high-availability"
 _COMMAND_S = 120.0
-_NOT_INSTALLED = 66
-# A reload discards runtime rules, so it is used only if firewalld has not loaded the service definition yet.
-_ENABLE = f"""\
-set -e
-command -v firewall-cmd >/dev/null || exit {_NOT_INSTALLED}
-for service; do
-    if firewall-cmd -q --state || systemctl -q is-active firewalld; then
-        firewall-cmd -q --add-service="$service" || {{ firewall-cmd --reload; firewall-cmd --add-service="$service"; }}
-        firewall-cmd --permanent --add-service="$service"
-    else
-        firewall-offline-cmd -q --query-service="$service" || firewall-offline-cmd --add-service="$service"
-    fi
-done
-"""
 
 
-def set_up(session: ShellSession) -> None:
-    """Enable the cluster's firewalld services on all nodes, or on this machine if the cluster is not running."""
+def set_up(session: ShellSession, engine: str = "") -> None:
+    """Enable the cluster's firewalld services on all nodes, or on this machine if the cluster is not running.
+
+    `engine` is the stack of a cluster that is about to be created.
+    """
     setup = machine_setup(session.backend)
     nodes = setup.nodes if setup.state == "running" and setup.nodes else (setup.node,)
-    with_corosync = setup.engine == "corosync" if setup.engine else local_corosync.is_installed()
+    engine = engine or setup.engine
+    with_corosync = engine == "corosync" if engine else local_corosync.is_installed()
     services = [_OWN, _COROSYNC] if with_corosync else [_OWN]
     if session.dry_run:
         session.info(f"firewalld would allow {' and '.join(services)} on {', '.join(nodes)}")
         return
-    failed = []
-    for ran in run_on(nodes, ["sh", "-c", _ENABLE, "sh", *services], _COMMAND_S):
-        if ran.code == _NOT_INSTALLED:
+    failed, record = [], str(NodeDirectories.from_environment().config / firewalld.RECORD)
+    for ran in run_on(nodes, ["sh", "-c", firewalld.OPEN, "sh", record, *services], _COMMAND_S):
+        if ran.code == firewalld.NOT_INSTALLED:
             session.warning(f"{ran.node}: firewalld is not installed, so no port was opened")
         elif ran.code:
             failed.append(f"  {ran.node}: {command_error_text(ran)}")
@@ -56,5 +50,5 @@ def print_hint(session: ShellSession) -> None:
         (ran,) = run_on([os.uname().nodename], ["firewall-cmd", f"--query-service={_OWN}"], _COMMAND_S)
         if ran.code in (1, 101):  # The service is not enabled, or its definition is not loaded.
             session.warning(
-                f"firewalld may block cluster traffic: run 'crm cluster init {STAGE}' on each machine to allow it"
+                f"firewalld may block cluster traffic: use --firewalld, or run 'crm cluster init {STAGE}' on each node"
             )

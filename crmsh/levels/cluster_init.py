@@ -75,6 +75,8 @@ def init(session: ShellSession, arguments: list[str]) -> None:
         if wishes.if_needed and _keep_existing(session, wishes, entrance):
             return
         _check_machine(session, entrance, wishes.engine or "heartbeat")
+        if not options.has("firewalld"):
+            cluster_firewalld.print_hint(session)
         if "corosync" in options.words:
             _configure_corosync(session, wishes, entrance)
         elif "cluster" in options.words:
@@ -135,7 +137,6 @@ def _check_machine(session: ShellSession, entrance: JoinFiles, engine: Engine) -
         raise CommandError(f"{text}, or use -F to move its files aside and create a new cluster")
     found = [*about_name(os.uname().nodename), *other_software(but_corosync=True), *corosync_conflicts(engine)]
     refuse_findings(session, found, "the cluster was not created")
-    cluster_firewalld.print_hint(session)
 
 
 def _check_corosync_links(session: ShellSession, links: Sequence[Interface], transport: str) -> None:
@@ -223,11 +224,13 @@ def _create(
         files = first_files(links, name, engine, wishes.deadtime_s, wishes.transport)
     if session.dry_run:
         _print_files(session, files)
-        if later := [*others, *(stage.name for stage in wishes.stages)]:
+        if later := [*["firewalld"] * options.has("firewalld"), *others, *(stage.name for stage in wishes.stages)]:
             session.info(f"the command would then set up {', '.join(later)}")
         return
     if engine == "corosync":
         confirm_corosync_files(session)
+    if options.has("firewalld"):
+        cluster_firewalld.set_up(session, engine)
     session.info("starting the cluster")
     with clean_exit_on_signal():
         if nodes:
@@ -240,7 +243,7 @@ def _create(
         return
     address = on_device(links[0].address, links[0].device)
     with _naming_unfinished(wishes.stages):
-        cluster_init_nodes.join_all(session, logins, others, address)
+        cluster_init_nodes.join_all(session, logins, others, address, firewalld=options.has("firewalld"))
     for position, stage in enumerate(wishes.stages):
         with _naming_unfinished(wishes.stages[position:]):
             stage.set_up(session, options, logins)

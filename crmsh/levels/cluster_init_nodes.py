@@ -46,9 +46,11 @@ def check(session: ShellSession, logins: SshLogins, values: Sequence[str]) -> di
     return found
 
 
-def join_all(session: ShellSession, logins: SshLogins, nodes: Mapping[str, Login], address: str) -> None:
+def join_all(
+    session: ShellSession, logins: SshLogins, nodes: Mapping[str, Login], address: str, *, firewalld: bool
+) -> None:
     """Join the machines one at a time. `address` is this node's address on the first link."""
-    script = f"pacekeeper crm cluster join -y -q --token-file -{' -F' * session.force}"
+    script = f"pacekeeper crm cluster join -y -q --token-file -{' -F' * session.force}{' --firewalld' * firewalld}"
     for position, (name, login) in enumerate(nodes.items()):
         session.info(f"adding {name}")
         # On standard input, the token is hidden from the process list.

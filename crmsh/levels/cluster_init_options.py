@@ -103,6 +103,7 @@ _STACK = (
 )
 _NEW_CLUSTER = (
     *_STACK,
+    cluster_firewalld.OPTION,
     Option("key_file", ("--key-file",), value=REQUIRED),
     Option("if_needed", (IF_NEEDED,)),
     Option("no_csync2", ("-x", "--skip-csync2-sync")),  # Always in effect, as in crmsh 5.

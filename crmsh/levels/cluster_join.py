@@ -58,6 +58,7 @@ _CLUSTER_NODE = Option("cluster_node", ("-c", "--cluster-node"), value=REQUIRED)
 _JOIN_OPTIONS = (
     INTERFACE,
     Option("if_needed", (IF_NEEDED,)),
+    cluster_firewalld.OPTION,
     Option("standby", ("--standby",)),
     Option("token_file", ("--token-file",), value=REQUIRED),
 )
@@ -267,7 +268,11 @@ def _use_invitation(session: ShellSession, options: Parsed, where: tuple[str, in
         refuse_running(session)
     nothing = f"{here} has not joined, and nothing was changed"
     refuse_findings(session, [*about_name(here), *other_software(but_corosync=True)], nothing)
-    cluster_firewalld.print_hint(session)
+    if options.has("firewalld"):
+        cluster_firewalld.set_up(session)
+        nothing = f"{here} has not joined"
+    else:
+        cluster_firewalld.print_hint(session)
     with _connected(where, token, nothing) as inviting:
         session.info("comparing this machine with the cluster nodes and testing the network")
         examined = examine(inviting, token, session.info, options.all("interface"))

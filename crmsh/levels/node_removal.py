@@ -29,6 +29,7 @@ from heartbeat.ip_addresses import is_loopback
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import unused_addresses
+from host.joining import firewalld
 from host.joining.host_facts import addresses_of
 from host.joining.join_checks import same_but_for_case
 from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, leave_cluster, retired_paths
@@ -385,6 +386,11 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
             f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, "
             "or it will rejoin the cluster at its next start"
         )
+        return  # A node that can still start must be able to reach the others.
+    record = str(NodeDirectories.from_environment().config / firewalld.RECORD)
+    closed = run_on([name], ["sh", "-c", firewalld.CLOSE, "sh", record], FILE_S_MAX)[0]
+    if closed.code:
+        session.warning(f"{name}: cannot close the cluster's ports in firewalld: {command_error_text(closed)}")
 
 
 def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:

@@ -10,7 +10,7 @@ from heartbeat.corosync.config_files import CONF, KEY
 from host.corosync import local_corosync, service_control
 from host.corosync.quorum_device import DATABASE
 from host.install.system_setup import release
-from host.joining import node_service_control, remoted_control
+from host.joining import firewalld, node_service_control, remoted_control
 from host.joining.config_file_transfer import AUTHKEYS, HA_CF
 from ipc.files.node_directories import NodeDirectories
 
@@ -65,6 +65,12 @@ def leave_cluster(directories: NodeDirectories) -> None:
         deconfigure(directories)
         if on_corosync:
             service_control.disable_units()
+    _close_ports(directories)
+
+
+def _close_ports(directories: NodeDirectories) -> None:
+    if (record := directories.config / firewalld.RECORD).exists():
+        node_service_control.run_program(["sh", "-s", str(record)], firewalld.CLOSE)
 
 
 def deconfigure_remote(directories: NodeDirectories) -> None:
@@ -73,3 +79,4 @@ def deconfigure_remote(directories: NodeDirectories) -> None:
     remoted_control.enable(wanted=False)
     shutil.rmtree(directories.config / DIRECTORY)
     release()
+    _close_ports(directories)

@@ -185,3 +185,13 @@ def test_join_stages(arguments: str, error: str) -> None:
     session.path = [LEVEL]
     run_line(session, f"cluster join {arguments}")
     assert error in errors.getvalue()
+
+
+def test_firewall_is_opened_only_on_request_and_after_validation(init: Init, monkeypatch: pytest.MonkeyPatch) -> None:
+    opened = []
+    monkeypatch.setattr(cluster_init.cluster_firewalld, "set_up", lambda _, engine: opened.append(engine))
+    init("-y -i eth0")
+    init("-y -i eth7 --firewalld")
+    assert opened == []
+    init("-y -i eth0 --firewalld")
+    assert opened == ["heartbeat"]
