@@ -8,6 +8,7 @@ from cib.tree.xml import Element, children, descendants
 from cib.values.scalars import interval_ms_or
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.sections import object_id
+from manage.language.object_types.cluster import DEFAULT_SET_IDS
 from manage.language.object_types.resources import OPERATION_ATTRIBUTES
 
 
@@ -25,7 +26,10 @@ def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
     """
     element, words = _longest_id(copy, path)
     if element is None and "." in path:
-        raise LanguageError("set", f"there is no object '{path.partition('.')[0]}'")
+        missing, _, setting = path.partition(".")
+        keyword = next((word for word, default in DEFAULT_SET_IDS.items() if default == missing), "")
+        advice = f": create it with 'crm configure {keyword} {setting}=VALUE'" if keyword else ""
+        raise LanguageError("set", f"there is no object '{missing}'{advice}")
     if element is None:
         raise LanguageError("set", f"'{path}' is not ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME")
     found = _own_values(element, ".".join(words)) or _operation_values(element, words)

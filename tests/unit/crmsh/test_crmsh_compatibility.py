@@ -55,6 +55,7 @@ def test_accepted_forms(cib, line, shown):
         ("s.monitor.interval", "intervals 60s, 5s"),
         ("s.monitor.5.timout", "has no"),
         ("t.fake", "matches 2 values"),
+        ("op-options.timeout", "op_defaults timeout=VALUE"),
         ("u.fake", "no object 'u'"),
     ],
 )
