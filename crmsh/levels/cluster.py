@@ -24,6 +24,7 @@ from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, run_on
 from manage.cib_backend import BackendError
+from manage.common.ssh_policy import ssh_refusal
 from manage.text_diff import differences
 
 if TYPE_CHECKING:
@@ -265,7 +266,8 @@ def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
 def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
     """Run a command on nodes and print their output. Raise CommandError if it fails on any node."""
     failed = []
-    for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
+    results = run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh)
+    for ran in results:
         session.report(
             NodeResults([ran]), "\n".join(f"{ran.node}: {line}" for line in ran.out.splitlines()), append=True
         )
@@ -275,6 +277,8 @@ def _run_on_nodes(session: ShellSession, nodes: list[str], command: list[str], *
             session.error(f"{ran.node}: {why if ran.reached else f'unreachable: {why}'}")
         elif not ran.out.strip():
             session.out(f"{ran.node}: done")
+    if by_ssh and not ssh_refusal() and not all(ran.reached for ran in results):
+        session.info("if root's ssh keys are missing, run 'crm cluster init ssh' while all nodes are online")
     if failed:
         raise CommandError(f"'{' '.join(command)}' failed on {', '.join(failed)}")
 

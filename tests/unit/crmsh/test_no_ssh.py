@@ -1,4 +1,4 @@
-"""The option core.no_ssh."""
+"""Commands that need ssh where it is unavailable, or forbidden by the option core.no_ssh."""
 
 import subprocess
 
@@ -25,7 +25,14 @@ def test_commands_name_the_option_instead_of_starting_ssh(tmp_path, line):
     ran = run(cib, "options no-ssh yes", line)
     assert ran.failed
     assert "core.no_ssh" in ran.err
+    assert "init ssh" not in ran.err
     assert not ssh_refusal()
+
+
+def test_failed_login_suggests_installing_keys(tmp_path, monkeypatch):
+    (cib := tmp_path / "cib.xml").write_text(TWO_NODES)
+    monkeypatch.setattr(subprocess, "run", lambda command, **_: subprocess.CompletedProcess(command, 255, b"", b""))
+    assert "crm cluster init ssh" in run(cib, "cluster stop n2").err
 
 
 def test_command_that_needs_ssh_for_one_node_runs_on_none():
