@@ -6,6 +6,7 @@ import os
 import shlex
 import time
 from collections.abc import Sequence
+from contextlib import nullcontext
 from functools import partial
 
 from msgspec.structs import replace
@@ -69,11 +70,8 @@ def check(session: ShellSession, options: Parsed, logins: SshLogins) -> tuple[De
             raise CommandError(problem, ("  To set up the certificate manually, see 'crm help manual corosync'.",))
         return assumed, None
     device = assumed if responds else replace(device, port=server.port(device.port))
-    if not is_configured and server.serves(cluster):
-        remedy = "change totem.cluster_name and restart all nodes" if options.words else "choose another name with -n"
-        raise CommandError(
-            f"{device.host} already serves a cluster named '{cluster}', and would confuse the two: {remedy}"
-        )
+    if not is_configured:
+        server.require_unused(cluster)
     return device, server
 
 
@@ -97,20 +95,22 @@ def set_up(session: ShellSession, options: Parsed, logins: SshLogins) -> None:
     if session.dry_run:
         session.info(f"{', '.join(members)} would count the vote of {device.host}")
         return
-    if server is not None:
-        _start_server(session, server, device)
-        if _needs_certificate(session, options, device):
-            session.info(f"asking {device.host} to sign the cluster's certificate")
-            quorum_device.fetch_certificate(server, rollout.root.get("totem.cluster_name"))
-    if device.tls != "off":
-        quorum_device.share_certificate(members)
-    if needs_restart:
-        single_node_restart.apply(session, text)
-    else:
-        rollout.change(lambda _: text)
-        problem = "the quorum device was added to corosync.conf, but corosync-qdevice did not start on every node"
-        _on_all(members, _START, problem)
-    _wait_for_votes(session, device)
+    cluster = rollout.root.get("totem.cluster_name")
+    with nullcontext() if server is None or is_configured else server.reserving(cluster):
+        if server is not None:
+            _start_server(session, server, device)
+            if _needs_certificate(session, options, device):
+                session.info(f"asking {device.host} to sign the cluster's certificate")
+                quorum_device.fetch_certificate(server, cluster)
+        if device.tls != "off":
+            quorum_device.share_certificate(members)
+        if needs_restart:
+            single_node_restart.apply(session, text)
+        else:
+            rollout.change(lambda _: text)
+            problem = "the quorum device was added to corosync.conf, but corosync-qdevice did not start on every node"
+            _on_all(members, _START, problem)
+        _wait_for_votes(session, device)
     session.info(f"{device.host} votes for {', '.join(members)}")
 
 

@@ -7,6 +7,9 @@ from __future__ import annotations
 
 import base64
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from urllib.parse import quote
 
 from ipc import exit_codes
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
@@ -17,6 +20,10 @@ from manage.common.tool_error import Failure
 PORT_DEFAULT = 5403
 _UNPRIVILEGED_PORT = 1024
 _DATABASE = "/etc/corosync/qnetd/nssdb"
+_RENAME = (
+    "  For a new cluster, choose another name with -n.",
+    "  In an existing cluster, change totem.cluster_name and restart all nodes.",
+)
 # The lock serialises clusters that are being set up at the same time.
 _PROLOGUE = f"""\
 set -e
@@ -46,6 +53,14 @@ request=$(mktemp); trap 'rm -f "$request"' EXIT; cat >"$request"
 corosync-qnetd-certutil -s -c "$request" -n "$1" >/dev/null
 base64 "{_DATABASE}/cluster-$1.crt"
 """
+RESERVATIONS = "/run/pacekeeper-qnetd"
+_RESERVED_MINUTES = 15
+"""When the reservation of a killed command expires."""
+_RESERVE = f"""\
+mkdir -p "$1" && exec 9<"$1" && flock 9 || exit
+find "$1" -mindepth 1 -mmin +{_RESERVED_MINUTES} -delete
+mkdir "$2" || echo taken
+"""
 
 
 class QnetdServer:
@@ -72,9 +87,25 @@ class QnetdServer:
             raise Failure(exit_codes.ERROR, text)
         return actual or wanted or PORT_DEFAULT
 
-    def serves(self, cluster: str) -> bool:
-        """Return whether a cluster with this name is known to be connected."""
-        return bool(self._logins.run(self._login, 'corosync-qnetd-tool -l -c "$1"', cluster).out.strip())
+    def require_unused(self, cluster: str) -> None:
+        """Raise Failure if a cluster with this name is known to be connected."""
+        if self._logins.run(self._login, 'corosync-qnetd-tool -l -c "$1"', cluster).out.strip():
+            text = f"{self._login.host} already serves a cluster named '{cluster}', and would confuse the two"
+            raise Failure(exit_codes.ERROR, text, _RENAME)
+
+    @contextmanager
+    def reserving(self, cluster: str) -> Iterator[None]:
+        """Keep other clusters from taking an unused name while the `with` block connects this cluster."""
+        path = f"{RESERVATIONS}/cluster-{quote(cluster, safe='', errors='surrogateescape')}"
+        if self._logins.run(self._login, _RESERVE, RESERVATIONS, path).out:
+            text = f"another command is already adding a cluster named '{cluster}' to {self._login.host}"
+            release = f"  If that command was killed, run 'rmdir {path}' on {self._login.host}."
+            raise Failure(exit_codes.ERROR, text, (*_RENAME, release))
+        try:
+            self.require_unused(cluster)
+            yield
+        finally:
+            self._logins.run(self._login, 'rmdir "$1"', path)
 
     def start(self, port: int) -> None:
         """Enable and start corosync-qnetd unless it is running."""
