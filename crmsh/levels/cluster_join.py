@@ -470,6 +470,8 @@ def _join(
     )
     members = ", ".join(member.name for member in welcome.members)
     session.info(f"{here} is a member of {welcome.cluster or 'the cluster'}, with {members}")
+    if len(welcome.members) == 1 and not welcome.sbd:
+        session.info("unlike crmsh, the join sets no fencing delay or priority: two nodes have a built-in delay")
 
 
 @contextmanager

@@ -96,6 +96,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
 
         site.do("crm -F cluster remove node2")
         assert "pcmk_delay_max" not in site.do("crm configure show fencing-sbd")
+        site.do(block("sbd.md", "For a faster failover").replacing({"n1": "node1"}))
         site.says("systemctl is-active sbd", "inactive", on="node2")
         site.do("rm /dev/two; sed -i /^SBD_DEVICE/d /etc/default/sbd", "node2")
         assert "the join cannot be forced" in join("-F")
