@@ -9,7 +9,7 @@ import pytest
 
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, join_line, machines
-from tests.lab.manual_service import ADDRESS, install_by_apt, serves, survives_a_power_cut_and_a_reboot
+from tests.lab.manual_service import ADDRESS, give_service, install_by_apt, serves, survives_a_power_cut_and_a_reboot
 from tests.manual import Block, block, inline
 from tests.run import ROOT
 from tests.seeds import FULL
@@ -35,10 +35,14 @@ def install_by_package(site: Site, name: str) -> None:
     install_by_apt(site, install, debian_package.current(), name)
 
 
-def install_by_pip(site: Site, name: str) -> None:
+def download_dependencies(site: Site) -> None:
     needed = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
     subprocess.run([*pip, "download", "--dest", site.lab.directory / "wheels", "setuptools>=70.1", *needed], check=True)
+
+
+def install_by_pip(site: Site, name: str) -> None:
+    download_dependencies(site)
     in_checkout(site, block("installation.md", "## Installing with pip"), name)
 
 
@@ -108,3 +112,22 @@ def test_install_form_a_cluster_fail_over_and_uninstall(first: str, second: str)
             assert site.ask("systemctl is-active heartbeat", name) == "inactive\n"
             assert site.ask(OURS, name) == before
         assert len(site.lab.fencings) == fenced
+
+
+@pytest.mark.long(seconds=150, watches=WATCHED)
+def test_nodes_installed_from_a_wheel_and_a_git_url_fail_over() -> None:
+    offline = "export PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels"
+    steps = block("installation.md", "## Installing with pip")
+    with machines() as site:
+        download_dependencies(site)
+        site.do(
+            f'git init -q /lab/source; cd "{ROOT}"; cp -r --parents .gitignore {SOURCES} /lab/source; cd /lab/source\n'
+            "git add .; git -c user.name=test -c user.email=test@example.com commit -qm Sources"
+        )
+        site.do(f"{offline}; python3 -m venv builder; builder/bin/pip wheel --no-deps /lab/source; rm -r builder")
+        for name, source in {"node1": "pacekeeper-*.whl", "node2": "git+file:///lab/source"}.items():
+            site.do("\n".join([offline, *steps.replacing({"install .": f"install {source}"}).commands]), name)
+        site.do("rm -r /lab/source")
+        site.form()
+        give_service(site)
+        survives_a_power_cut_and_a_reboot(site)  # Each node takes the service over once.
