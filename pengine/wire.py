@@ -105,7 +105,7 @@ class Seen(msgspec.Struct, frozen=True, tag="seen"):
     trouble: str = ""
     """An error message, if the request failed."""
     causes: tuple[Cause | None, ...] = ()
-    """The answer to a `Trace`, with None for an unknown cause. Empty until the search is complete."""
+    """The causes of the first or all interruptions in a `Trace`, with None if unknown. Empty while searching."""
 
 
 WorkerRequest = LoadDocument | ApplyPatch | Schedule | Look | Trace

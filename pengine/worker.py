@@ -61,7 +61,7 @@ class Worker:
         self._timeline = Timeline()
         self._unrecorded_at = 0
         """The time of the last patch, if the timeline does not have the resulting state."""
-        self._tracing: tuple[wire.Trace, Generator[None, None, list[Cause | None]]] | None = None
+        self._tracing: tuple[wire.Trace, Tracer, Generator[None, None, list[Cause | None]]] | None = None
 
     def handle(self, payload: bytes) -> bytes | None:
         """Handle an encoded request and return its encoded reply, if it has one.
@@ -99,10 +99,17 @@ class Worker:
 
     def _trace(self, request: wire.Trace) -> wire.Seen:
         self._timeline.forget(request.forget_before)
-        if self._tracing is None or self._tracing[0] != request:
-            self._tracing = request, Tracer(list(self._timeline.inputs), request.interruptions).causes()
+        if self._tracing is not None and self._tracing[0] != request:
+            (earlier, tracer, _), self._tracing = self._tracing, None
+            count = len(tracer.found)
+            # In a busy cluster, new interruptions can arrive before any search completes, so progress must be kept.
+            if count and earlier.interruptions[:count] == request.interruptions[:count]:
+                return wire.Seen(causes=tuple(tracer.found))
+        if self._tracing is None:
+            tracer = Tracer(list(self._timeline.inputs), request.interruptions)
+            self._tracing = request, tracer, tracer.causes()
         try:
-            next(self._tracing[1])
+            next(self._tracing[2])
         except StopIteration as finished:
             self._tracing = None
             return wire.Seen(causes=tuple(finished.value))

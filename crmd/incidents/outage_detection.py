@@ -112,7 +112,7 @@ class IncidentBuilder:
     def untraced(self) -> tuple[Interruption, ...]:
         """The service interruptions whose cause is not known yet.
 
-        The caller must find the causes and pass them to `traced`. Until then, all incidents stay open.
+        The caller must find the causes and pass them to `traced`. Until then, recent incidents stay open.
         """
         return tuple(each for each, _ in self._incidents.untraced)
 
@@ -181,11 +181,12 @@ class IncidentBuilder:
         return self._close_finished()
 
     def traced(self, causes: Sequence[Cause | None]) -> list[Incident]:
-        """Record the causes that were found for the service interruptions listed in `untraced`.
+        """Record the causes that were found for the first service interruptions listed in `untraced`.
 
         Return the incidents that have now ended.
         """
-        untraced, self._incidents.untraced = self._incidents.untraced, []
+        untraced = self._incidents.untraced[: len(causes)]
+        del self._incidents.untraced[: len(causes)]
         for (_, incident), cause in zip(untraced, causes, strict=True):
             target = self._incidents.resolve(incident, self._losses.with_drill(cause) if cause is not None else None)
             self._open_outages |= {each.service: (target, each) for each in incident.outages if not each.back_at}
@@ -403,13 +404,13 @@ class IncidentBuilder:
             self._withdraw(name)
 
     def _close_finished(self) -> list[Incident]:
-        if self._incidents.untraced:
-            return []
         over = [each for each in self.open if all(outage.back_at for outage in each.outages)]
-        if self._is_idle:
+        if self._is_idle and not self._incidents.untraced:
             self._incidents.rest()
         else:
-            over = [each for each in over if self._changed_at - each.began > BUSY_OPEN_MS]
+            traced_until = min((each.until for each in self.untraced), default=self._changed_at)
+            waiting = {id(incident) for _, incident in self._incidents.untraced}
+            over = [each for each in over if id(each) not in waiting and traced_until - each.began > BUSY_OPEN_MS]
         self._incidents.end(over)
         for incident in over:
             incident.left = self._left_to_do(incident)

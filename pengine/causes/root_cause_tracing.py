@@ -54,6 +54,8 @@ class Tracer:
 
     def __init__(self, inputs: Sequence[Input], wanted: Sequence[Interruption]) -> None:
         self._wanted = wanted
+        self.found: list[Cause | None] = []
+        """The causes that have been determined so far, for the first interruptions."""
         self._places = {(each.resource, each.node) for each in wanted}
         self._inputs = inputs
         self._plans: dict[Input, _Plan] = {}
@@ -65,7 +67,7 @@ class Tracer:
         """Return the cause of each stop, demotion or fencing, or None where the recorded scheduler inputs do not show
         it.
         """
-        found = []
+        found = self.found
         for each in self._wanted:
             inputs = yield from self._until_first_planned(each)
             found.append((yield from self._decisive_change((each.resource, each.node), inputs)) if inputs else None)
