@@ -93,9 +93,10 @@ class NodeRegister:
         """Handle a member's confirmation that it has received the node states.
 
         The confirmation also proves that the member is alive. If a fencing attempt against it has ended, the member is
-        now allowed to run resources again.
+        now allowed to run resources again, unless it has already been recorded as fenced.
         """
-        if name := self._gate.on_reply(sender, number):
+        name = self._gate.on_reply(sender, number)
+        if name and self._execution.fencings.fenced.get(name) != self._resets.last_seen(name):
             self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
             self._execution.abort(f"the fencing of {name} has ended and the node is responding", now)
 
