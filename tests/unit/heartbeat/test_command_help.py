@@ -11,7 +11,9 @@ ACTIONS = "start stop restart reload force-reload try-restart status check arbit
 OPTIONS = "--foreground --force --config --state --run --log --node --bind --enable --port"
 
 
-@pytest.mark.parametrize(("main", "names"), [(heartbeat, f"{ACTIONS} {OPTIONS}"), (remoted, "--port --after-exit")])
+@pytest.mark.parametrize(
+    ("main", "names"), [(heartbeat, f"{ACTIONS} {OPTIONS}"), (remoted, "--port --address --after-exit")]
+)
 def test_each_action_and_option_has_an_explanation(main, names, capsys, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     with pytest.raises(SystemExit) as exited:
