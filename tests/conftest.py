@@ -51,8 +51,8 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]):
     """Add markers before pytest selects by marker, then apply the selection of `./run test`."""
     for item in items:
-        if selection.is_slow(item):
-            item.add_marker(pytest.mark.slow)
+        if not selection.is_quick(item):
+            item.add_marker(pytest.mark.slow(medium=not selection.is_slow(item)))
         if (long := item.get_closest_marker("long")) and config.getoption("timeout"):
             item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * long.kwargs["seconds"])))
     yield

@@ -39,6 +39,19 @@ STANDARD = (
     "unit/console/test_keyboard.py", "wire",
 )  # fmt: skip
 """The slow tests that `./run test` includes so that every layer is represented. `--extended` runs the others."""
+MEDIUM = (
+    "unit/cib/test_posix_pattern.py", "unit/cib/test_upgrade.py", "unit/console/test_acting.py",
+    "unit/console/test_draft_api.py", "unit/console/test_emergencies.py", "unit/console/test_live.py",
+    "unit/console/test_pages.py", "unit/console/test_simulator.py", "unit/console/test_status_page.py",
+    "unit/crmd/test_many_members.py", "unit/crmd/test_remote_clients.py", "unit/crmsh/test_constraint_retargeting.py",
+    "unit/crmsh/test_editor_temp_files.py", "unit/crmsh/test_fencing_answers.py", "unit/crmsh/test_help_texts.py",
+    "unit/crmsh/test_inherited_values.py", "unit/crmsh/test_report.py", "unit/crmsh/test_tool_framework.py",
+    "unit/crmsh/test_wizards.py", "unit/heartbeat/test_emergency_stop.py", "unit/host/test_package_scripts.py",
+    "unit/lrmd/test_agent_processes.py", "unit/lrmd/test_error_lines.py", "unit/manage/test_import_cman.py",
+    "unit/manage/test_import_keepalived.py", "unit/manage/test_log_variants.py", "unit/ocf/test_agent.py",
+    "unit/test_administration_pages.py", "unit/test_entry_points.py", "unit/test_manual_advanced_examples.py",
+)  # fmt: skip
+"""Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
 ALWAYS = ("lab/test_written_inputs.py",)
 """Tests that check the output of whichever tests ran before them."""
 
@@ -59,8 +72,13 @@ class Plan(msgspec.Struct, frozen=True):
         return msgspec.json.decode(path.read_bytes(), type=cls)
 
 
+def is_quick(item: pytest.Item) -> bool:
+    return not is_slow(item) and not _is_listed(item, MEDIUM)
+
+
 def is_slow(item: pytest.Item) -> bool:
-    marked = item.get_closest_marker("long") or item.get_closest_marker("slow")
+    """Return whether a test is slow, ignoring the marker that only moves a `MEDIUM` test to the slow stage."""
+    marked = item.get_closest_marker("long") or any(not each.kwargs.get("medium") for each in item.iter_markers("slow"))
     return bool(marked) or _is_listed(item, SLOW) or "browser" in getattr(item, "fixturenames", ())
 
 

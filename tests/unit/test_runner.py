@@ -127,6 +127,6 @@ def test_a_full_run_is_resumed_only_on_unchanged_code(tmp_path, monkeypatch):
         assert changed != interrupted
 
 
-@pytest.mark.parametrize("prefix", [*selection.STANDARD, *selection.ALWAYS])
+@pytest.mark.parametrize("prefix", [*selection.STANDARD, *selection.MEDIUM, *selection.ALWAYS])
 def test_the_tests_listed_for_the_standard_suite_exist(prefix):
     assert (run.ROOT / "tests" / prefix).exists()
