@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.corosync import on_corosync, report_difference
 from crmsh.levels.dispatch import check_skill_level
@@ -32,9 +34,13 @@ def _report_native(session: ShellSession, options: list[str]) -> None:
 def _check(session: ShellSession, options: list[str]) -> None:
     with local_corosync.conf_errors_as_failure():
         own = knet_conversion.old_transport(local_corosync.read_root())
-    transports = {"localhost": own} if "--local" in options else knet_rollout.plan().transports
-    for node, transport in transports.items():
-        session.out(f"{node}: corosync.conf uses {transport or 'knet'}")
+    transports: Mapping[str, str] = {"localhost": own}
+    try:
+        if "--local" not in options:
+            transports = knet_rollout.plan().transports
+    finally:  # This node's result is useful even if the other nodes cannot be checked.
+        for node, transport in transports.items():
+            session.out(f"{node}: corosync.conf uses {transport or 'knet'}")
     if any(transports.values()):
         raise CommandError(
             "Corosync 3 supports encryption and redundant links only with the knet transport",

@@ -165,3 +165,11 @@ def test_all_nodes_must_be_reachable_and_agree(files, tmp_path):
     assert_refused(files, "settings differ")
     (tmp_path / "bin/ssh").write_text("#!/bin/sh\nexit 255\n")
     assert_refused(files, "cannot read")
+
+
+def test_the_check_reports_this_node_although_another_is_unreachable(files, tmp_path):
+    (tmp_path / "bin/ssh").write_text("#!/bin/sh\nexit 255\n")
+    output = io.StringIO()
+    with pytest.raises(Failure, match="cannot read"):
+        knet_health.health(ShellSession(LiveBackend(), out_stream=output), ["knet"])
+    assert "localhost: corosync.conf uses udp" in output.getvalue()
