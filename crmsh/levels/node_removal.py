@@ -296,7 +296,8 @@ def _remove_from_corosync_conf(session: ShellSession, name: str) -> None:
             rollout.wait_until_applied()
             break
         except Failure as error:
-            if error.rc != exit_codes.TRY_AGAIN or time.monotonic() > deadline:
+            # File changes are unavailable until the remaining members have joined the DC again.
+            if error.rc not in (exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE) or time.monotonic() > deadline:
                 raise
             time.sleep(0.1)
     cluster_on_corosync.warn_offline_nodes(session, rollout.off)

@@ -96,8 +96,9 @@ def test_removed_node_keeps_its_cib_and_key_under_other_names(cib: Path, monkeyp
     assert left == ["authkeys.removed", "ha.cf.removed", "state/cib.removed/cib.xml"]
 
 
-def test_node_list_change_is_retried_after_a_membership_change(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("code", [exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE])
+def test_node_list_change_is_retried_after_a_membership_change(code: int, monkeypatch: pytest.MonkeyPatch) -> None:
     rollout = Mock(off=[], with_different_conf=[])
-    monkeypatch.setattr(node_removal, "Rollout", Mock(side_effect=[Failure(exit_codes.TRY_AGAIN, "new DC"), rollout]))
+    monkeypatch.setattr(node_removal, "Rollout", Mock(side_effect=[Failure(code, "new DC"), rollout]))
     node_removal._remove_from_corosync_conf(Mock(), "beta")  # noqa: SLF001
     rollout.remove.assert_called_once_with("beta")
