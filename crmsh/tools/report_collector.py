@@ -244,8 +244,9 @@ class NodeCollector:
         self._write("corosync.txt", self._masking.raw("".join(map(_command_output, OF_COROSYNC))))
         with suppress(Failure):  # already reported above
             root = local_corosync.read_root()
+            # Corosync creates an empty file even with `to_logfile: no`.
             if (log := root.get("logging.logfile")) and (
-                root.get("logging.to_logfile") == "yes" or os.path.exists(log)
+                root.get("logging.to_logfile") == "yes" or (os.path.exists(log) and os.path.getsize(log))
             ):
                 self._log(Path(log), "corosync.log")
 

@@ -337,6 +337,19 @@ def test_raw_rule_masks_a_value_in_all_files(cib: Path, tmp_path: Path) -> None:
     assert "sanitize_rule" in next(part.rglob("crm.conf")).read_text()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("content", ["", "Mar 01 10:00:05 started\n"])
+def test_disabled_corosync_log_is_omitted_if_empty(
+    cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, content: str
+) -> None:
+    (log := tmp_path / "corosync.log").write_text(content)
+    conf = f"logging {{\nto_logfile: no\nlogfile: {log}\n}}\n"
+    monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
+    monkeypatch.setattr("host.corosync.local_corosync.read_text", lambda: conf)
+    monkeypatch.setattr("crmsh.tools.report_collector.OF_COROSYNC", ())
+    assert (collect(cib)[0] / "corosync.log").exists() == bool(content)
+
+
 def test_report_fails_if_no_node_sends_data(cib: Path, tmp_path: Path) -> None:
     assert "no node sent any data" in run(cib, f"report -n .invalid {tmp_path}/outage").err
     assert not (tmp_path / "outage.tar.bz2").exists()
