@@ -108,6 +108,7 @@ def set_up(session: ShellSession, options: Parsed, logins: SshLogins) -> None:
             single_node_restart.apply(session, text)
         else:
             rollout.change(lambda _: text)
+            session.info(f"starting corosync-qdevice on {', '.join(members)}")
             problem = "the quorum device was added to corosync.conf, but corosync-qdevice did not start on every node"
             _on_all(members, _START, problem)
         _wait_for_votes(session, device)

@@ -49,6 +49,8 @@ def with_device(text: str, device: Device) -> str:
     if device.heuristics:
         values["heuristics.mode"] = device.heuristics_mode
         values |= {f"heuristics.exec_{number}": command for number, command in enumerate(device.heuristics, 1)}
+    if not parse(text).below("quorum.device"):  # A repeated setup must leave an existing file unchanged.
+        text = with_value(text, "quorum.two_node", "0")
     text = _without_sections(text)
     for path, value in values.items():
         text = with_value(text, f"quorum.device.{path}", value)

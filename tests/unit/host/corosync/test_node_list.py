@@ -2,7 +2,7 @@
 
 import pytest
 
-from heartbeat.config.corosync_conf import BadConf, parse, with_value
+from heartbeat.config.corosync_conf import BadConf, parse, with_value, without_value
 from host.corosync import node_list
 from host.corosync.quorum_device import Device, with_device, without_device
 
@@ -27,9 +27,15 @@ def test_two_node_follows_the_number_of_nodes():
     assert parse(ONE).get("totem.cluster_name") == "my_shop"
 
 
+def test_adding_the_same_device_again_changes_nothing():
+    text = with_device(ONE, Device("q"))
+    for existing in (text, without_value(text, "quorum.two_node")):
+        assert with_device(existing, Device("q")) == existing
+
+
 def test_other_tiebreakers_keep_two_node_off():
     with_third = with_device(added(ONE, 2), Device("q"))
-    assert (votes(with_third), votes(added(with_device(ONE, Device("q")), 2))) == (("0", 2), ("", 2))
+    assert (votes(with_third), votes(added(with_device(ONE, Device("q")), 2))) == (("0", 2), ("0", 2))
     assert without_device(with_third) == added(ONE, 2)
     assert votes(added(with_value(ONE, "quorum.auto_tie_breaker", "1"), 2)) == ("", 2)
 
