@@ -53,8 +53,6 @@ def leave_cluster(directories: NodeDirectories) -> None:
     """
     on_corosync = local_corosync.is_engine()
     node_service_control.stop()
-    if on_corosync:
-        service_control.stop()
     try:
         for path in (directories.config / HA_CF, *retired_paths(directories, on_corosync=on_corosync)):
             _retire(path)
@@ -62,6 +60,8 @@ def leave_cluster(directories: NodeDirectories) -> None:
             for path in RING_STATE.glob(pattern):
                 path.unlink()
     finally:
+        if on_corosync:  # `crm cluster remove` returns when Corosync has stopped, so the files are renamed first.
+            service_control.stop()
         deconfigure(directories)
         if on_corosync:
             service_control.disable_units()

@@ -8,6 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from crmsh.levels import node_removal
+from host.joining import node_removal as local_removal
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
@@ -102,3 +103,15 @@ def test_node_list_change_is_retried_after_a_membership_change(code: int, monkey
     monkeypatch.setattr(node_removal, "Rollout", Mock(side_effect=[Failure(code, "new DC"), rollout]))
     node_removal._remove_from_corosync_conf(Mock(), "beta")  # noqa: SLF001
     rollout.remove.assert_called_once_with("beta")
+
+
+def test_files_are_renamed_before_corosync_stops(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "ha.cf").touch()
+    at_stop: list[Path] = []
+    for name in ("local_corosync", "node_service_control", "release"):
+        monkeypatch.setattr(local_removal, name, Mock())
+    monkeypatch.setattr(local_removal, "service_control", Mock(stop=lambda: at_stop.extend(tmp_path.iterdir())))
+    monkeypatch.setattr(local_removal, "retired_paths", Mock(return_value=[]))
+    monkeypatch.setattr(local_removal, "RING_STATE", tmp_path)
+    local_removal.leave_cluster(Mock(config=tmp_path))
+    assert at_stop == [tmp_path / "ha.cf.removed"]
