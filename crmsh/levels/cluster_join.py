@@ -192,6 +192,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
     boot.
     """
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
+    withdraw(NodeDirectories.from_environment())  # A token of the previous cluster must not admit a node to this one.
     sbd_join.commit()
     for kept in entrance.commit():
         is_of_cluster = not (is_remote or kept.startswith(str(config_files.DIRECTORY)))

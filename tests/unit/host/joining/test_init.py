@@ -72,14 +72,17 @@ def test_undetectable_settings_are_prompted_for(init: Init) -> None:
     assert init(answers=["", "", ""])[0] == [("hacluster", ["eth0"])]
 
 
-def test_finished_setup_leaves_no_sbd_settings_to_roll_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_finished_setup_leaves_no_sbd_backup_or_old_invitation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "backup").touch()
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path))
     monkeypatch.setattr("host.joining.sbd_join._BACKUP", tmp_path / "backup")
     monkeypatch.setattr(cluster_join, "claim", list)
     monkeypatch.setattr(cluster_join.node_service_control, "enable", lambda: True)
+    withdrawn: list[object] = []
+    monkeypatch.setattr(cluster_join, "withdraw", withdrawn.append)
     cluster_join.finish(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
     assert not (tmp_path / "backup").exists()
+    assert withdrawn
 
 
 def test_options_replace_all_prompts(init: Init) -> None:
