@@ -21,7 +21,7 @@ from tests.lab import released
 from tests.run import ROOT
 
 RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
-"""The released commit that the package upgrade tests start from."""
+"""The released commit that the package upgrade tests start from by default."""
 KEPT = ROOT / "build/packages"
 KEPT_MAX = 4
 SOURCES = re.findall(r'(?m)^sources="(.*)"', (ROOT / "run").read_text())[0].split()
@@ -62,10 +62,10 @@ def _pack_interpreter(directory: Path) -> None:
         subprocess.run(["dpkg-deb", "-Znone", "--build", root, directory], check=True, capture_output=True)
 
 
-def of_release() -> Path:
-    """Return the package of `RELEASED`, built with its own scripts. Skip the test if Git lacks the commit."""
+def of_release(commit: str = RELEASED) -> Path:
+    """Return the package of a release, built with its own scripts. Skip the test if Git lacks the commit."""
     try:
-        return kept(RELEASED, _build_release)
+        return kept(commit, lambda directory: _build_release(commit, directory))
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
 
@@ -94,10 +94,10 @@ def _repack(package: Path, directory: Path) -> None:
         subprocess.run(["dpkg-deb", "-Znone", "--build", root, directory], check=True, capture_output=True)
 
 
-def _build_release(directory: Path) -> None:
+def _build_release(commit: str, directory: Path) -> None:
     with tempfile.TemporaryDirectory() as name:
         source = Path(name, "source")
-        released.take_out(RELEASED, source)
+        released.take_out(commit, source)
         build(released.install(source, Path(name, "environment")) / "python", source, directory)
 
 
@@ -131,7 +131,7 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
             begun.rename(KEPT / name)
         (KEPT / name).touch()
         by_use = sorted((each for each in KEPT.iterdir() if each.is_dir()), key=lambda each: each.stat().st_mtime)
-        for unused in [each for each in by_use if each.name != RELEASED][:-KEPT_MAX]:
+        for unused in [each for each in by_use if each.name not in released.RELEASES][:-KEPT_MAX]:
             shutil.rmtree(unused)
         return next((KEPT / name).iterdir())
 

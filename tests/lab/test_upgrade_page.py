@@ -5,6 +5,7 @@ import pytest
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, cluster, machines
 from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
+from tests.lab.released import RELEASES
 from tests.manual import block
 
 WATCHED = ("docs/user/upgrade.md", "packages/", "host/install/")
@@ -26,9 +27,10 @@ def versions(site: Site) -> set[str]:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-def test_released_package_is_upgraded_without_downtime() -> None:
+@pytest.mark.parametrize("commit", RELEASES[1:], ids=lambda commit: commit[:8])  # The first release has no package.
+def test_released_package_is_upgraded_without_downtime(commit: str) -> None:
     with machines() as site:
-        site.install(package=debian_package.of_release())
+        site.install(package=debian_package.of_release(commit))
         site.form()
         give_service(site)
         old = versions(site)
