@@ -27,18 +27,22 @@ for service; do
 done
 """
 """Enables services in the default zone. The arguments are the path of `RECORD` and the service names."""
-CLOSE = f"""\
+CLOSE_PERMANENT = f"""\
 set -e
 [ -e "$1" ] && command -v firewall-cmd >/dev/null || exit 0
 {_SELECT_TOOL}
+remove=--remove-service; [ -n "$running" ] || remove=--remove-service-from-zone
 while read -r zone service; do
-    if [ -n "$running" ]; then
-        $tool --permanent --zone="$zone" --remove-service="$service"
-        $tool --zone="$zone" --remove-service="$service"
-    else
-        $tool --zone="$zone" --remove-service-from-zone="$service"
+    if $tool $running -q --zone="$zone" --query-service="$service"; then
+        $tool $running --zone="$zone" $remove="$service"
     fi
 done <"$1"
+"""
+"""The part of `CLOSE` that changes only the permanent configuration, and therefore interrupts no traffic."""
+
+CLOSE = f"""\
+{CLOSE_PERMANENT}
+[ -z "$running" ] || while read -r zone service; do $tool --zone="$zone" --remove-service="$service"; done <"$1"
 rm "$1"
 """
 """Disables the services in `RECORD`, whose path is the argument. Services that were enabled manually remain."""

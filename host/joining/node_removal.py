@@ -59,8 +59,9 @@ def leave_cluster(directories: NodeDirectories) -> None:
         for pattern in RING_STATE_FILES if on_corosync else ():
             for path in RING_STATE.glob(pattern):
                 path.unlink()
+        _close_ports(directories, firewalld.CLOSE_PERMANENT)
     finally:
-        if on_corosync:  # `crm cluster remove` returns when Corosync has stopped, so the files are renamed first.
+        if on_corosync:  # `crm cluster remove` returns when Corosync has stopped, so the files are changed first.
             service_control.stop()
         deconfigure(directories)
         if on_corosync:
@@ -68,9 +69,9 @@ def leave_cluster(directories: NodeDirectories) -> None:
     _close_ports(directories)
 
 
-def _close_ports(directories: NodeDirectories) -> None:
+def _close_ports(directories: NodeDirectories, script: str = firewalld.CLOSE) -> None:
     if (record := directories.config / firewalld.RECORD).exists():
-        node_service_control.run_program(["sh", "-s", str(record)], firewalld.CLOSE)
+        node_service_control.run_program(["sh", "-s", str(record)], script)
 
 
 def deconfigure_remote(directories: NodeDirectories) -> None:

@@ -107,11 +107,12 @@ def test_node_list_change_is_retried_after_a_membership_change(code: int, monkey
 
 def test_files_are_renamed_before_corosync_stops(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ha.cf").touch()
-    at_stop: list[Path] = []
+    at_stop = []
     for name in ("local_corosync", "node_service_control", "release"):
         monkeypatch.setattr(local_removal, name, Mock())
     monkeypatch.setattr(local_removal, "service_control", Mock(stop=lambda: at_stop.extend(tmp_path.iterdir())))
     monkeypatch.setattr(local_removal, "retired_paths", Mock(return_value=[]))
     monkeypatch.setattr(local_removal, "RING_STATE", tmp_path)
+    monkeypatch.setattr(local_removal, "_close_ports", lambda _, script="all": at_stop.append(script))
     local_removal.leave_cluster(Mock(config=tmp_path))
-    assert at_stop == [tmp_path / "ha.cf.removed"]
+    assert at_stop == [local_removal.firewalld.CLOSE_PERMANENT, tmp_path / "ha.cf.removed", "all"]
