@@ -33,6 +33,7 @@ from manage.actions.sbd_fence_devices import is_stopped, power_timeout, sbd_devi
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE, check_fencing_watchdogs
 from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
+from manage.configuration.properties import mixed_naming_notices
 from manage.configuration.working_copy import WorkingCopy
 from stonith.sbd import (
     SETTINGS,
@@ -65,6 +66,9 @@ def health(session: ShellSession, arguments: list[str]) -> None:
                 _fix(session, query_all(session, nodes))
             daemons = query_sbd_daemons(nodes)
         headers = read_timeouts(reader_of(nodes), configured_disks(daemons))
+        sbd_timing.check_long_timeout(session, daemons, longest_wait(headers), fix=bool(arguments))
+        for notice in mixed_naming_notices(read_copy(session.backend)):
+            session.info(notice)
         is_safe, problems = report_problems(session, daemons, headers), list(_gaps(session, daemons, headers))
     else:
         is_safe, problems = True, _watchdog_problems(session, nodes, fix=bool(arguments))

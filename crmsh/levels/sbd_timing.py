@@ -65,6 +65,18 @@ def outdated(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int
     return [f"{name} should be {_described(value)}: {FIX}" for name, value in changes.items()]
 
 
+def check_long_timeout(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int, *, fix: bool) -> None:
+    """Warn about a fencing timeout that is longer than necessary, or with `fix` reduce it."""
+    if not (msgwait_s and _is_automatic(session, daemons)):
+        return
+    shorten = partial(sbd_delays.shorten_timeout, layout=_layout(session), msgwait_s=msgwait_s)
+    for name, value in (edit(session.backend, shorten) if fix else shorten(read_copy(session.backend))).items():
+        if fix:
+            session.info(f"{name} was {_described(value)}")
+        else:
+            session.warning(f"{name} is longer than the recommended {value}, which delays a retry: {FIX}")
+
+
 def _start_delay_change(daemons: list[sbd.SbdDaemon], delay_s: int) -> dict[str, str]:
     nodes = [each.node for each in daemons if not each.problem and each.settings.get(START_DELAY) != str(delay_s)]
     return {f"{START_DELAY} on {', '.join(nodes)}": str(delay_s)} if nodes else {}
@@ -117,6 +129,8 @@ def disable(session: ShellSession, nodes: list[str]) -> None:
     """Remove the automatic delays before SBD is purged. Raises Failure."""
     if automatic := [each.node for each in sbd.query_sbd_daemons(nodes) if has_automatic_timing(each.settings)]:
         edit(session.backend, sbd_delays.remove_race_delays, session.force)
+        for name in edit(session.backend, sbd_delays.remove_timeout, session.force):
+            session.info(f"{name} was removed")
         _write_settings(automatic, {TIMING: "", START_DELAY: "no"})
         outputs(automatic, ["rm", "-f", str(sbd_unit.START_DELAY_DROP_IN)], "remove the start delay of sbd")
 

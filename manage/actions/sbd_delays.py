@@ -9,6 +9,7 @@ import math
 
 from msgspec import Struct
 
+from cib.configuration import cluster_options
 from cib.tree.nvpairs import values_of
 from crmd.recorded.fencer_adapter import devices_of
 from manage.actions.resource_parameters import delete_parameter, find_resource, set_parameter
@@ -16,6 +17,7 @@ from manage.actions.sbd import power_timeout_for
 from manage.actions.sbd_fence_devices import sbd_devices, set_option
 from manage.common.durations import seconds
 from manage.configuration.properties import property_value
+from manage.configuration.property_synonyms import property_names
 from manage.configuration.working_copy import WorkingCopy
 
 _RANDOM, _BY_PRIORITY, _TIMEOUT = "pcmk_delay_max", "priority-fencing-delay", "fencing-timeout"
@@ -50,6 +52,28 @@ def adjust(copy: WorkingCopy, layout: Layout, msgwait_s: int, previous_msgwait_s
     if current_s < wanted_s or wanted_s < current_s == _timeout_s(layout, previous_msgwait_s):
         changes |= _set_property(copy, _TIMEOUT, wanted_s)
     return changes
+
+
+def shorten_timeout(copy: WorkingCopy, layout: Layout, msgwait_s: int) -> dict[str, str]:
+    """Reduce the fencing timeout to the calculated value if only SBD uses it. Return the change, if any."""
+    wanted_s = _timeout_s(layout, msgwait_s)
+    is_excessive = _fences_only_by_sbd(copy) and _property_s(copy, _TIMEOUT) > wanted_s
+    return _set_property(copy, _TIMEOUT, wanted_s) if is_excessive else {}
+
+
+def remove_timeout(copy: WorkingCopy) -> dict[str, str]:
+    """Delete the fencing timeout, under each of its names, if only SBD uses it. Return the changes."""
+    pairs = [each for each in copy.root.iterfind("crm_config/*/nvpair") if each.get("name") in property_names(_TIMEOUT)]
+    changes = {}
+    for pair in pairs if _fences_only_by_sbd(copy) else ():
+        changes[pair.get("name", "")] = ""
+        copy.document.remove(pair)
+    return changes
+
+
+def _fences_only_by_sbd(copy: WorkingCopy) -> bool:
+    devices = {each.get("id") for each in copy.root.iterfind("resources//*[@class='stonith']")}
+    return devices <= set(sbd_devices(copy)) and not cluster_options(copy.document).watchdog_timeout_ms
 
 
 def _timeout_s(layout: Layout, msgwait_s: int) -> int:

@@ -349,6 +349,16 @@ def test_automatic_timing_keeps_the_administrators_values(automatic: Path) -> No
     assert not words & RACE_DELAYS
 
 
+@pytest.mark.parametrize("is_shared", [False, True], ids=["only SBD", "another device"])
+def test_long_timeout_is_reported_and_purged_unless_another_device_uses_it(automatic: Path, is_shared: bool) -> None:
+    if is_shared:
+        device = '<primitive id="bmc" class="stonith" type="fence_ipmilan"/>'
+        automatic.write_text(automatic.read_text().replace("</resources>", f"{device}</resources>"))
+    run(automatic, "configure property stonith-timeout=300s")
+    assert ("longer than the recommended 64s" in run(automatic, "cluster health sbd").err) != is_shared
+    assert ("fencing-timeout=300s" in configured_after(automatic, "sbd purge -y")) == is_shared
+
+
 def test_purge_removes_the_automatic_delays(root: Path, automatic: Path) -> None:
     run(automatic, "sbd configure watchdog-timeout=10")
     assert not configured_after(automatic, "sbd purge -y") & RACE_DELAYS
