@@ -1,15 +1,21 @@
-"""`crm cluster health knet`, which crmsh calls `sles16`: check corosync.conf and convert it to the knet transport."""
+"""`crm cluster health knet` checks corosync.conf and converts it to knet. `health sles16` also checks the agents."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 
+from cib.errors import CibError
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.corosync import on_corosync, report_difference
 from crmsh.levels.dispatch import check_skill_level
 from heartbeat.config.corosync_conf import parse
 from heartbeat.config.corosync_nodes import ID_MAX
+from host.backups.creation import stored_document
 from host.corosync import knet_conversion, knet_rollout, link_settings, local_corosync, node_list
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure
+from manage.configuration.sles16_agents import unsupported_agents
 
 _FIX = ("--fix", "-f")
 
@@ -22,9 +28,23 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     fix = any(word in _FIX for word in options)
     if fix and "--local" in options:
         raise CommandError(f"health {name}: converting only one node would split the cluster: omit --local")
-    if name == "sles16":
-        session.info("this command checks only Corosync's transport, not whether SUSE supports the cluster")
+    unsupported = _unsupported_agents(session) if name == "sles16" else []
+    for line in unsupported:
+        session.out(line)
     on_corosync(_convert if fix else _check, _report_native)(session, options)
+    if unsupported:
+        raise CommandError("SLES 16 does not support the resources listed above: change them before you migrate")
+
+
+def _unsupported_agents(session: ShellSession) -> list[str]:
+    session.info("this command checks Corosync's transport and the agents, not whether SUSE supports the cluster")
+    with suppress(Failure):
+        return unsupported_agents(session.read_cib())
+    try:
+        return unsupported_agents(stored_document(NodeDirectories.from_environment()).root)
+    except (Failure, CibError, OSError) as error:
+        session.warning(f"the agents were not checked: {error}")
+        return []
 
 
 def _report_native(session: ShellSession, options: list[str]) -> None:

@@ -14,6 +14,8 @@ from heartbeat.corosync import config_files
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
+from tests.unit.crmsh.samples import EMPTY
+from tests.unit.crmsh.shell import run
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not config_files.PROGRAM.exists(), reason="needs Corosync")]
 
@@ -173,3 +175,16 @@ def test_the_check_reports_this_node_although_another_is_unreachable(files, tmp_
     with pytest.raises(Failure, match="cannot read"):
         knet_health.health(ShellSession(LiveBackend(), out_stream=output), ["knet"])
     assert "localhost: corosync.conf uses udp" in output.getvalue()
+
+
+def test_sles16_check_names_unsupported_agents(tmp_path):
+    cib = tmp_path / "cib.xml"
+    agents = ('class="ocf" provider="heartbeat" type="IPaddr"', 'class="lsb" type="x"', 'class="systemd" type="x"')
+    resources = "".join(f'<primitive id="r{number}" {agent}/>' for number, agent in enumerate(agents))
+    cib.write_text(EMPTY.replace("<resources/>", f"<resources>{resources}</resources>"))
+    ran = run(cib, "cluster health sles16")
+    assert ran.failed
+    assert [line for line in ran.out.splitlines() if "replace it" in line] == [
+        "r0 uses ocf:heartbeat:IPaddr: replace it with ocf:heartbeat:IPaddr2",
+        "r1 uses lsb:x: replace it with a systemd unit",
+    ]
