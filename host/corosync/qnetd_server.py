@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import re
+import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from urllib.parse import quote
@@ -99,7 +100,7 @@ class QnetdServer:
         path = f"{RESERVATIONS}/cluster-{quote(cluster, safe='', errors='surrogateescape')}"
         if self._logins.run(self._login, _RESERVE, RESERVATIONS, path).out:
             text = f"another command is already adding a cluster named '{cluster}' to {self._login.host}"
-            release = f"  If that command was killed, run 'rmdir {path}' on {self._login.host}."
+            release = f"  If that command was killed, run 'rmdir {shlex.quote(path)}' on {self._login.host}."
             raise Failure(exit_codes.ERROR, text, (*_RENAME, release))
         try:
             self.require_unused(cluster)
