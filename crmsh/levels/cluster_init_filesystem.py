@@ -44,6 +44,7 @@ _JOURNALS_MIN = 8
 _FORMAT_S_MAX = 3600.0
 _OPERATIONS = "op start timeout=90s op stop timeout=100s op monitor interval=30s timeout=90s on-fail=fence"
 _IS_FREE = '[ ! -e "$1" ] || { [ -d "$1" ] && ! mountpoint -q "$1" && [ -z "$(ls -A "$1")" ]; }'
+_UNITS_ARE_OFF = 'for unit in $1; do ! systemctl is-enabled "$unit" && ! systemctl is-active "$unit" || exit; done'
 
 
 class _Filesystem(Struct, frozen=True):
@@ -129,8 +130,11 @@ def _check_machines(session: ShellSession, wanted: _Filesystem, nodes: list[str]
         if missing := _failing(nodes, 'command -v "$1"', program):
             raise CommandError(f"{program} is not installed on {missing}: run '{this_family().install(package)}'")
     outputs(nodes, ["modprobe", "--dry-run", "--all", "dlm", wanted.kind], "find the required kernel modules")
-    if enabled := _failing(nodes, '! systemctl is-enabled --quiet "$1"', "dlm"):
-        raise CommandError(f"only the cluster may start DLM: run 'systemctl disable --now dlm' on {enabled}")
+    # If systemd starts lvmlockd, the agent's start action never runs, and so never enables locking in lvm.conf.
+    units = "dlm lvmlockd lvmlocks" if wanted.uses_lvm else "dlm"
+    if enabled := _failing(nodes, _UNITS_ARE_OFF, units):
+        text = f"run 'systemctl disable --now {units}' on {enabled}"
+        raise CommandError(f"only the cluster may start the locking daemons: {text}")
     if wanted.uses_lvm and (taken := _failing(nodes, '! vgs --shared "$1"', wanted.name("vg"))):
         raise CommandError(f"the volume group {wanted.name('vg')} already exists on {taken}: rename or remove it")
 
