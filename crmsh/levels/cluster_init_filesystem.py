@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import secrets
+import shlex
 
 from msgspec import Struct
 
@@ -133,7 +134,7 @@ def _check_machines(session: ShellSession, wanted: _Filesystem, nodes: list[str]
     # If systemd starts lvmlockd, the agent's start action never runs, and so never enables locking in lvm.conf.
     units = "dlm lvmlockd lvmlocks" if wanted.uses_lvm else "dlm"
     if enabled := _failing(nodes, _UNITS_ARE_OFF, units):
-        text = f"run 'systemctl disable --now {units}' on {enabled}"
+        text = f"run 'systemctl disable --now {shlex.join(units.split())}' on {enabled}"
         raise CommandError(f"only the cluster may start the locking daemons: {text}")
     if wanted.uses_lvm and (taken := _failing(nodes, '! vgs --shared "$1"', wanted.name("vg"))):
         raise CommandError(f"the volume group {wanted.name('vg')} already exists on {taken}: rename or remove it")
