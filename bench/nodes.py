@@ -1,12 +1,15 @@
 """Measures startup time, idle CPU use and recovery from a node loss in clusters with many members.
 
-usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--resources N] [--alone] [--logs DIR]
+usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--resources N [--pool N]] [--alone] [--logs DIR]
        python -m bench.nodes --simulated N
 
 The cluster has a keepalive of 2 s and a deadtime of 10 s. It starts without resources, and startup is timed from the
 end of the last start command. Then the resources are added and the DC is powered off. Recovery is timed from a member's
 detection of the loss. For comparison, Corosync alone is timed until every node has the full membership. More than 64
 nodes are started at intervals (--gap), with an initdead that waits for all.
+
+Every node stores every node's probe results, so the memory of all nodes together grows with the square of their number.
+With --pool, each resource is probed and can run only on one pool of nodes (resource-discovery=exclusive).
 """
 
 import argparse
@@ -67,6 +70,7 @@ def main() -> int:
     parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="seconds between starts with over 64 nodes")
     parser.add_argument("--seconds", type=int, default=10, help="duration of the idle CPU measurement")
     parser.add_argument("--resources", type=int, default=0, help="number of resources to start")
+    parser.add_argument("--pool", type=int, default=0, metavar="N", help="restrict each resource to N nodes")
     parser.add_argument("--alone", action="store_true", help="measure only Pacekeeper")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="save Pacekeeper's logs in DIR")
     parser.add_argument("--simulated", type=int, metavar="N", help="simulate N nodes instead of running real ones")
@@ -88,7 +92,7 @@ def main() -> int:
         for count in (int(text) for text in options.nodes.split(",")):
             names = [f"node{number:03}" for number in range(1, count + 1)]
             gap_s = options.gap if count > TOGETHER_MAX else 0.0
-            ours = _ours(names, gap_s, options.seconds, options.resources, options.logs)
+            ours = _ours(names, gap_s, options.seconds, options.resources, options.pool, options.logs)
             rows.append((str(count), *ours, "" if reason else _corosync(names, gap_s)))
             print_line("  " + ", ".join(rows[-1]))
     except KeyboardInterrupt:
@@ -119,7 +123,9 @@ def _cut_in_time(lab: Lab, gap_s: float, limit_ms: int = LIMIT_MS) -> Iterator[N
     lab.wait_for("the nodes are off", lambda: not any(node.is_on for node in lab.nodes.values()))
 
 
-def _ours(names: list[str], gap_s: float, seconds: int, resources: int, logs: Path | None) -> tuple[str, ...]:
+def _ours(
+    names: list[str], gap_s: float, seconds: int, resources: int, pool: int, logs: Path | None
+) -> tuple[str, ...]:
     with Lab.create(names) as lab:
         cluster = Ours(lab)
         times = f"logfile {LOG}\nkeepalive 2\ndeadtime {DEADTIME_MS}ms\nmcast eth0 225.0.100.1 694 1 0\n"
@@ -129,7 +135,7 @@ def _ours(names: list[str], gap_s: float, seconds: int, resources: int, logs: Pa
             cluster.boot(name, service.document(ids={name: name for name in names}) if name == names[0] else "")
         try:
             with _cut_in_time(lab, gap_s, 2 * _limit_ms(resources)):
-                return _measure(cluster, names, gap_s, seconds, resources)
+                return _measure(cluster, names, gap_s, seconds, resources, pool)
         finally:
             for name in names if logs is not None else ():
                 assert logs is not None
@@ -142,7 +148,7 @@ def _limit_ms(resources: int) -> int:
     return LIMIT_MS + (RESOURCES_LIMIT_MS if resources else 0)
 
 
-def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int, resources: int) -> tuple[str, ...]:
+def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int, resources: int, pool: int) -> tuple[str, ...]:
     lab = cluster.lab
     begun = _start(names, gap_s, lambda name: lab[name].start())
     idle = _idle(cluster, names, begun)
@@ -154,7 +160,8 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int, resour
     added = started = boottime_ms()
     if resources:
         with Client.connect(lab[names[0]].directories()) as client:
-            client.apply([Request("replace", section="resources", xml=dummies(resources, "pacekeeper").encode())])
+            sections = {"resources": dummies(resources, "pacekeeper"), "constraints": _pools(names, resources, pool)}
+            client.apply([Request("replace", section=name, xml=xml.encode()) for name, xml in sections.items()])
             client.wait_idle(RESOURCES_LIMIT_MS)
         started = _idle(cluster, names, added, resources)
         print_line(f"  {resources} resources started in {started - added} ms")
@@ -169,6 +176,24 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int, resour
         raise LabError(f"{survivors[0]} did not log the loss of {dc}")
     to_idle, to_start, to_recover = (f"{ms / 1000:.1f}" for ms in (idle - begun, started - added, recovered - lost))
     return to_idle, f"{share:.2f}", to_start, to_recover
+
+
+def _pools(names: list[str], resources: int, size: int) -> str:
+    """Return a constraints section that distributes the resources over pools of `size` nodes, unless that is 0."""
+    pools = min(resources, len(names) // size) if size else 0
+    constraints = []
+    for pool in range(pools):
+        members = "".join(f'<resource_ref id="r{number}"/>' for number in range(pool, resources, pools))
+        hosts = "".join(
+            f'<expression id="on-{name}" attribute="#uname" operation="eq" value="{name}"/>'
+            for name in names[pool * size : (pool + 1) * size]
+        )
+        constraints.append(
+            f'<rsc_location id="pool{pool}" resource-discovery="exclusive">'
+            f'<resource_set id="pool{pool}-set">{members}</resource_set>'
+            f'<rule id="pool{pool}-rule" score="0" boolean-op="or">{hosts}</rule></rsc_location>'
+        )
+    return f"<constraints>{''.join(constraints)}</constraints>"
 
 
 def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> int:
