@@ -267,7 +267,7 @@ CLUSTER_OPTIONS = (
         "integer",
         "0",
         "Limits the number of concurrent operations in the whole cluster",
-        "0 means no limit.",
+        "With 0, only probes are limited, to 256.",
     ),
     Setting(
         "migration-limit",

@@ -139,7 +139,7 @@ class Execution:
 
     def set_node_options(self, node: str, report: JoinRequest | RemoteState) -> None:
         """Store the node options that a member or remote node reported in its join."""
-        self._load.limits[node] = report.action_limit
+        self._load.node_limits[node] = report.action_limit
         self.start_states.reported(node, report.start_state)
 
     # the transition

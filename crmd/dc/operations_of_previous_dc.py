@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from crmd.dc.in_flight_load import Load
+from crmd.dc.in_flight_load import Load, operation_limits
 from crmd.dc.outbox import DcOutbox
 from crmd.dc.pending_operations import InFlightOperation
 from crmd.recorded.transition_actions import nodes_of
@@ -67,7 +67,7 @@ class InheritedOperations:
             operation = what.operation
             deadline = Milliseconds(now + operation.timeout_ms + operation.start_delay_ms + _GRACE_MS)
             self._open.append(_Adopted(what, deadline))
-            self._load.add(node, ())
+            self._load.add(operation_limits(node))
         self._set_timer()
 
     def drop(self, node: str) -> None:
@@ -94,7 +94,7 @@ class InheritedOperations:
     def _end(self, over: list[_Adopted]) -> list[Operation]:
         if over:
             for each in over:
-                self._load.add(each.what.node, (), -1)
+                self._load.remove(operation_limits(each.what.node))
             self._open = [each for each in self._open if not any(each is one for one in over)]
             self._set_timer()
         return [each.what.operation for each in over]

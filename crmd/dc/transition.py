@@ -15,14 +15,13 @@ from graphlib import CycleError, TopologicalSorter
 import msgspec
 
 from cib.values.scalars import INFINITY
-from crmd.dc.in_flight_load import Load
+from crmd.dc.in_flight_load import PROBES_MAX, Limit, Load, limits_of
 from crmd.outbox import Outbox
 from crmd.recorded.transition_actions import (
     RSC_OP,
     action_timeout_ms,
     concerned_nodes,
     jobs_max,
-    migration_nodes,
     waits_for_result,
 )
 from crmd.timers import Timer, TimerOwner
@@ -107,8 +106,8 @@ class Transition:
         """Heap of (position in the graph, action id)."""
         self._in_flight: dict[int, Milliseconds] = {}
         """The start time of each action in flight, in start order."""
-        self._blocked: dict[str, list[tuple[int, int]]] = {}
-        """For each node at its action limit, a heap of the actions that are ready to start there."""
+        self._blocked: dict[Limit, list[tuple[int, int]]] = {}
+        """For each concurrency limit, a heap of the actions that wait for one of its slots."""
         for position, synapse in enumerate(graph.synapses):
             self._read(position, synapse)
 
@@ -244,8 +243,8 @@ class Transition:
             self._abort_priority = priority
             self.aborted = self.aborted or reason
             self._blocked = {
-                node: sorted(entry for entry in blocked if self._synapse_of[entry[1]].priority >= priority)
-                for node, blocked in self._blocked.items()
+                limit: sorted(entry for entry in blocked if self._synapse_of[entry[1]].priority >= priority)
+                for limit, blocked in self._blocked.items()
             }
         if not self._begun:
             self._ready.clear()
@@ -263,8 +262,7 @@ class Transition:
 
     def _remove_in_flight(self, identity: int) -> None:
         del self._in_flight[identity]
-        action = self._actions[identity]
-        self._load.add(_executor(action), migration_nodes(action), -1)
+        self._load.remove(limits_of(self._actions[identity]))
         self._outbox.cancel(ACTION_TIMER.of(self.number, identity))
 
     def _settle(self, identity: int) -> None:
@@ -277,43 +275,41 @@ class Transition:
     def _advance(self, now: Milliseconds) -> None:
         if self.over:
             return
-        held: list[tuple[int, int]] = []
-        for node, blocked in self._blocked.items():
-            for _ in range(min(len(blocked), self._free_slots(node))):
-                heapq.heappush(self._ready, heapq.heappop(blocked))
+        self._unblock()
         while self._ready:
             entry = heapq.heappop(self._ready)
-            identity = entry[1]
-            if self._synapse_of[identity].priority < self._abort_priority:
-                continue
-            action = self._actions[identity]
-            executor = _executor(action)
-            if executor is not None and self._free_slots(executor) <= 0:
-                heapq.heappush(self._blocked.setdefault(executor, []), entry)
-                continue
-            if self._throttled(action):
-                held.append(entry)
-                continue
-            self._fire(action, now)
-        for entry in held:
-            heapq.heappush(self._ready, entry)
-        if not self._in_flight and not self._ready and not any(self._blocked.values()):
+            action = self._actions[entry[1]]
+            if self._synapse_of[action.id].priority >= self._abort_priority:
+                reached = next((limit for limit in limits_of(action) if self._free_slots(limit) <= 0), None)
+                if reached is None:
+                    self._fire(action, now)
+                else:
+                    heapq.heappush(self._blocked.setdefault(reached, []), entry)
+            if not self._ready:
+                self._unblock()  # A slot is still free if its action was blocked again by another limit.
+        if not self._in_flight and not any(self._blocked.values()):
             self.over = True
             unfinished = sum(progress is not Progress.CONFIRMED for progress in self._progress.values())
             self._outbox.put(Completed(self.number, self.aborted, unfinished))
 
-    def _free_slots(self, node: str) -> int:
-        own = self._load.limits.get(node)
-        return jobs_max(self._node_action_limit if own is None else own) - self._load.jobs[node]
+    def _unblock(self) -> None:
+        """Make one waiting action ready for each free slot."""
+        for limit, blocked in self._blocked.items():
+            for _ in range(min(len(blocked), self._free_slots(limit)) if blocked else 0):
+                heapq.heappush(self._ready, heapq.heappop(blocked))
 
-    def _throttled(self, action: Action) -> bool:
-        if action.kind == PSEUDO_EVENT:
-            return False
-        if self.graph.batch_limit > 0 and self._load.all >= self.graph.batch_limit:
-            return True
-        if self.graph.migration_limit <= 0:
-            return False
-        return any(self._load.migrating[node] >= self.graph.migration_limit for node in migration_nodes(action))
+    def _free_slots(self, limit: Limit) -> int:
+        match limit.kind:
+            case "actions":
+                slots = self.graph.batch_limit
+            case "probes":
+                slots = 0 if self.graph.batch_limit > 0 else PROBES_MAX
+            case "migrations":
+                slots = self.graph.migration_limit
+            case "operations":
+                own = self._load.node_limits.get(limit.node)
+                slots = jobs_max(self._node_action_limit if own is None else own)
+        return slots - self._load.in_flight[limit] if slots > 0 else INFINITY
 
     def _fire(self, action: Action, now: Milliseconds) -> None:
         assert self._progress[action.id] is Progress.WAITING
@@ -328,15 +324,11 @@ class Transition:
             return
         self._progress[action.id] = Progress.IN_FLIGHT
         self._in_flight[action.id] = self.newest = now
-        self._load.add(_executor(action), migration_nodes(action))
+        self._load.add(limits_of(action))
         self._outbox.put(Fire(action, self.key(action)))
         if action.kind == RSC_OP:
             at = now + action_timeout_ms(action) + self.graph.cluster_delay_ms
             self._outbox.timer(ACTION_TIMER.of(self.number, action.id), at)
-
-
-def _executor(action: Action) -> str | None:
-    return action.node_name or "" if action.kind == RSC_OP else None
 
 
 def expected_rc(action: Action) -> int:

@@ -1,6 +1,6 @@
 """A transition executes each action once, in dependency order, and starts no new action after an abort."""
 
-from crmd.dc.in_flight_load import Load
+from crmd.dc.in_flight_load import PROBES_MAX, Load, limits_of
 from crmd.dc.transition import ACTION_TIMER, Completed, Fire, Progress, Transition
 from crmd.outbox import Outbox, take
 from crmd.recorded.transition_actions import NODE_JOBS_MAX
@@ -138,6 +138,46 @@ def test_batch_limit_restricts_in_flight_actions() -> None:
     transition = Run(1, graph(*((operation(n, "monitor"), ()) for n in range(1, 6)), batch_limit=2), "u")
 
     assert fired(transition.start(T0)) == [1, 2]
+    assert fired(transition.confirm(2, T0)) == [3]
+
+
+def probes(count):
+    return [(operation(n, "monitor", f"n{n % 100}"), ()) for n in range(count)]
+
+
+def test_probes_of_a_large_cluster_are_paced_by_their_results_and_delay_no_other_action() -> None:
+    others = (operation(9000, "start"), ()), (operation(9001, "monitor", interval="10000"), ())
+    transition = Run(1, graph(*probes(5000), *others), "u")
+
+    assert fired(transition.start(T0)) == [*range(PROBES_MAX), 9000, 9001]
+    assert fired(transition.confirm(9000, T0)) == []
+    assert fired(transition.confirm(3, T0)) == [PROBES_MAX]
+
+
+def test_batch_limit_replaces_the_limit_on_probes() -> None:
+    assert len(fired(Run(1, graph(*probes(2000), batch_limit=1000), "u").start(T0))) == 1000
+
+
+def test_a_result_does_not_revisit_all_actions_that_wait_for_batch_limit(monkeypatch) -> None:
+    visited = []
+    monkeypatch.setattr("crmd.dc.transition.limits_of", lambda action: visited.append(action) or limits_of(action))
+    transition = Run(1, graph(*probes(1000), batch_limit=10), "u")
+    transition.start(T0)
+
+    for identity in range(1000):
+        transition.confirm(identity, T0)
+
+    assert transition.over
+    assert len(visited) <= 4 * 1000
+
+
+def test_a_free_slot_passes_to_the_next_action_if_another_limit_blocks_the_first() -> None:
+    moves = ((operation(n, "migrate_to", "n1", migrate_target="n2"), ()) for n in (2, 3))
+    steps = (operation(1, "start"), ()), *moves, (operation(4, "start"), ())
+    transition = Run(1, graph(*steps, batch_limit=2, migration_limit=1), "u")
+
+    assert fired(transition.start(T0)) == [1, 2]
+    assert fired(transition.confirm(1, T0)) == [4]
     assert fired(transition.confirm(2, T0)) == [3]
 
 
