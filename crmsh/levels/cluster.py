@@ -22,7 +22,7 @@ from ipc import entry_points
 from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
-from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, run_on
+from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, require_success, run_on
 from manage.cib_backend import BackendError
 from manage.common.ssh_policy import ssh_refusal
 from manage.text_diff import differences
@@ -87,6 +87,7 @@ else:
     value_completion = on_demand("crmsh.shell.value_completion")
 
 COMMAND_TIMEOUT_S = 300
+_LOGIN_TIMEOUT_S = 60
 _ABSENT = 66
 _SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSENT}; exec cat "$1"'
 
@@ -143,16 +144,38 @@ def _heartbeat(session: ShellSession, *arguments: str) -> None:
 
 def _service(action: str) -> Run:
     def run(session: ShellSession, arguments: list[str]) -> None:
+        nodes = _nodes(session, arguments)
+        if action == "stop":
+            _require_ssh_to_members(session, nodes)
         if corosync_here.is_engine():
-            _with_corosync(session, action, _nodes(session, arguments))
+            _with_corosync(session, action, nodes)
         elif arguments:
-            _run_by_node_type(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
+            _run_by_node_type(session, nodes, ["heartbeat", action], action, by_ssh=True)
         elif cluster_remote_nodes.runs_on_remote_node():
             cluster_remote_nodes.control_service(session, action)
         else:
             _heartbeat(session, action)
 
     return run
+
+
+def _require_ssh_to_members(session: ShellSession, nodes: list[str]) -> None:
+    """Raise Failure if several nodes are to stop together, but ssh cannot reach one that is a member.
+
+    Stopping only the others would cause a failover instead of a shutdown. Offline nodes do not prevent the stop.
+    """
+    if len(nodes) < 2 or session.force or ssh_refusal():
+        return
+    try:
+        members = session.backend.client().state().members
+    except (BackendError, ClientError):
+        return  # A stopped node does not know the membership.
+    logins = run_on([node for node in nodes if node in members], ["true"], _LOGIN_TIMEOUT_S, by_ssh=True)
+    require_success(
+        "no node was stopped, because ssh failed. Run 'crm cluster init ssh' to install root's keys, "
+        "or use 'crm -F' to act on the reachable nodes only",
+        logins,
+    )
 
 
 @with_confirmation_flags
@@ -163,6 +186,7 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
         cluster_remote_nodes.control_service(session, "restart")
         return
     is_approved = session.force or (not is_remote and cluster_restart.check(session, nodes))
+    _require_ssh_to_members(session, nodes)
     if corosync_here.is_engine():
         if is_approved or len(nodes) != 1:
             _with_corosync(session, "restart", nodes)
