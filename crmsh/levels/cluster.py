@@ -409,6 +409,8 @@ def wait(session: ShellSession, arguments: list[str]) -> None:
                 raise
             time.sleep(0.1)
     wait_until_idle(session, max(1000, int((deadline - time.monotonic()) * 1000)))
+    if not session.backend.client().state().quorate:
+        session.warning("this node is running, but has no quorum; run 'heartbeat status' to see why")
 
 
 LEVEL = Level(
