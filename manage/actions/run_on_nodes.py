@@ -84,10 +84,14 @@ def known_nodes(backend: Backend) -> list[str]:
     """
     try:
         data = backend.read()
-    except BackendError:
+    except BackendError as unreachable:
         if not backend.live:
             raise
-        data = FileBackend(str(NodeDirectories.from_environment().cib / "cib.xml")).read()
+        try:
+            data = FileBackend(str(NodeDirectories.from_environment().cib / "cib.xml")).read()
+        except BackendError as unreadable:
+            advice = "  If this machine is not in a cluster yet, run 'crm cluster init' or 'crm cluster join' first."
+            raise BackendError(unreadable.rc, unreachable.text, (f"  {unreadable.text}", advice)) from None
     return list(voters(Document.from_bytes(data, "the CIB")))
 
 
