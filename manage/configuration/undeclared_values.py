@@ -12,7 +12,7 @@ from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, clone, ids_in, tag_of
 from manage.actions.move_constraints import node_of
 from manage.configuration.attribute_precedence import has_rule
-from manage.configuration.object_comparison import significant_ids
+from manage.configuration.object_comparison import are_equivalent, significant_ids
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import section_for
 from manage.configuration.value_owners import (
@@ -204,17 +204,21 @@ class UndeclaredValues:
         declared = {each.get("id"): each for each in owned_constraints(self._new.root)}
         for constraint, owner in owned_constraints(self._old).items():
             name, resource = constraint.get("id", ""), constraint.get("rsc", "")
-            state = [OperatorState("move", resource, name, node_of(constraint))] if owner is Owner.OPERATOR else []
+            described = OperatorState("move", resource, name, node_of(constraint))
+            state = [described] if owner is Owner.OPERATOR else []
+            must_remain = owner is Owner.CLUSTER and resource in self._nesting
+            if must_remain and name in declared and not are_equivalent(constraint, declared[name], frozenset()):
+                self._document.remove(declared.pop(name))
             if name in declared:
                 self.lost += state if node_of(declared[name]) != node_of(constraint) else []
-            elif resource in self._nesting and (keeps_moves or owner is Owner.CLUSTER):
+            elif must_remain or (keeps_moves and resource in self._nesting):
                 kept = clone(constraint)
                 kept.set("rsc", self._nesting.constraint_target(resource))
                 self._document.insert(section_for(self._document, "rsc_location"), kept)
                 self.kept += state
                 self.lost += [replace(each, object=member) for each in state for member in self._departed(resource)]
             else:
-                self.lost += state
+                self.lost.append(described)
 
     def _report(self, states: list[OperatorState], value: OwnedValue, holder: Holder | None = None) -> None:
         if value.owner not in (Owner.CLUSTER, Owner.AUTOMATIC) and not value.is_neutral:

@@ -54,6 +54,8 @@ _AGENT_STATE = re.compile(
 """The permanent attributes of PAF, RabbitMQ, Db2, the Azure agents, SAP HANA, pgsql, MySQL and Redis."""
 _MEASURING_AGENTS, _MEASURED = ("VirtualDomain", "Xen"), ("cpu", "hv_memory", "host_memory")
 _OPERATOR_META = ("target-role", "is-managed", "maintenance")
+_CLUSTER_CONSTRAINTS = ("cli-ban-rolling-", "drbd-fence-by-handler-")
+"""The ID prefixes of the constraints with which rolling restarts and DRBD prevent the promotion of a replica."""
 _APPLIED = re.compile(r"-applied-[0-9a-f]{8}$")
 
 
@@ -170,9 +172,9 @@ def _property_owner(name: str) -> Owner | None:
 
 
 def owned_constraints(configuration: Element) -> dict[Element, Owner]:
-    """Return the location constraints that a move, a ban or a rolling restart created."""
+    """Return the location constraints that a move, a ban, a rolling restart or DRBD's fence-peer handler created."""
     return {
-        each: Owner.CLUSTER if each.get("id", "").startswith("cli-ban-rolling-") else Owner.OPERATOR
+        each: Owner.CLUSTER if each.get("id", "").startswith(_CLUSTER_CONSTRAINTS) else Owner.OPERATOR
         for each in configuration.iterfind("constraints/rsc_location")
-        if each.get("id", "").startswith(("cli-prefer-", "cli-ban-"))
+        if each.get("id", "").startswith(("cli-prefer-", "cli-ban-", *_CLUSTER_CONSTRAINTS))
     }

@@ -196,6 +196,33 @@ def test_a_rolling_restart_keeps_the_standby_of_another_node(site: Site) -> None
     site.matches(SITE + "node n2 attributes standby=off\n", "--discard-operator-state")
 
 
+DRBD = SITE + "primitive disk Stateful\nclone disks disk meta promotable=true\n"
+DRBD_FENCE = "location drbd-fence-by-handler-r0-disks disks rule $role=Promoted -inf: #uname ne {}"
+
+
+@pytest.mark.parametrize("in_file", ["", DRBD_FENCE.format("n2")], ids=["omitted", "outdated"])
+@pytest.mark.parametrize(
+    "command", ["apply", "apply --discard-operator-state", "load replace", "load push", "load update"]
+)
+def test_a_file_cannot_allow_the_promotion_of_an_outdated_drbd_peer(site: Site, command: str, in_file: str) -> None:
+    site.changes(DRBD)
+    site.crm(f"configure {DRBD_FENCE.format('n1')}")
+    site.file.write_text(DRBD + in_file)
+    after = site.crm(f"configure {command} {site.file}").cib
+    assert parse_xml(after).xpath("//rsc_location[@rsc='disks']//@value") == ["n1"]
+
+
+def test_apply_does_not_restore_a_drbd_fence_after_the_resynchronisation(site: Site) -> None:
+    site.changes(DRBD)
+    site.matches(DRBD + DRBD_FENCE.format("n1"))
+
+
+def test_renaming_a_clone_warns_about_its_drbd_fence(site: Site) -> None:
+    site.changes(DRBD)
+    site.crm(f"configure {DRBD_FENCE.format('n1')}")
+    assert "the constraint drbd-fence-by-handler-r0-disks" in site.changes(DRBD.replace("disks", "mirror")).err
+
+
 def test_a_remote_node_gets_no_vote(site: Site) -> None:
     site.changes(SITE + "primitive far ocf:pacemaker:remote\nnode far attributes rack=b\n")
     assert "node far:remote" in site.show()
