@@ -11,13 +11,20 @@ import time
 from collections.abc import Iterator
 from ipaddress import ip_interface
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from heartbeat.ip_addresses import is_link_local, is_loopback
 from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.corosync.local_corosync import real_program
 from host.install.pacemaker_detection import is_pacekeeper_tool
 from host.joining.messages import Finding, Interface, Machine
+from ipc.lazy_import import on_demand
 from ipc.version import VERSION
+
+if TYPE_CHECKING:
+    from ocf.lib import netlink
+else:
+    netlink = on_demand("ocf.lib.netlink")
 
 _ADDRESS, _MASK, _MTU, _FLAGS = 0x8915, 0x891B, 0x8921, 0x8913
 """SIOCGIFADDR, SIOCGIFNETMASK, SIOCGIFMTU, SIOCGIFFLAGS. Source: netdevice(7)."""
@@ -28,10 +35,21 @@ _OTHERS = {"corosync": "corosync", "pacemakerd": "pacemaker", "heartbeat": "hear
 
 def this_machine() -> Machine:
     """Return the description of this machine that is sent to the peer during a join."""
+    usable = tuple(interfaces())
+    with netlink.Kernel() as kernel:
+        others = tuple(sorted({*kernel.own_addresses()} - {each.address for each in usable}))
     now_ms = time.time_ns() // 1_000_000
     of_corosync = tuple(filter(real_program, ("corosync", "corosync-qdevice")))
-    here = (os.uname().nodename, VERSION, now_ms, tuple(interfaces()))
-    return Machine(*here, knows_ipv6=True, knows_remote=True, of_corosync=of_corosync, can_wait=True, knows_sbd=True)
+    here = (os.uname().nodename, VERSION, now_ms, usable)
+    return Machine(
+        *here,
+        knows_ipv6=True,
+        knows_remote=True,
+        of_corosync=of_corosync,
+        can_wait=True,
+        knows_sbd=True,
+        other_addresses=others,
+    )
 
 
 def interfaces() -> Iterator[Interface]:

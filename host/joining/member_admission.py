@@ -130,13 +130,12 @@ class MemberAdmission:
         if other:
             text = f"the name {new.name} differs from the existing node {other} only in capitalisation"
             yield Finding(text, "run 'hostnamectl set-hostname NAME' with a different name")
-        own = [interface.address for interface in new.interfaces]
-        yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)
+        yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), new.addresses)
         if self._is_on_corosync:
             has_device = "corosync-qdevice" in (new.of_corosync or ())
             root = corosync_here.read_root()
             yield from corosync_join.about_cluster(root, new.name, has_device=has_device)
-            if corosync_join.is_listed_at(root, new.name, own):
+            if corosync_join.is_listed_at(root, new.name, [interface.address for interface in new.interfaces]):
                 return  # Any heartbeats come from the machine's own Corosync, which the join stops.
         heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
         if heard:
@@ -254,7 +253,7 @@ class MemberAdmission:
 def _addresses(name: str, here: Machine) -> tuple[str, ...]:
     """Return a member's addresses, excluding the loopback addresses to which a host's own name often resolves."""
     if name == here.name:
-        return tuple(interface.address for interface in here.interfaces)
+        return here.addresses
     return tuple(address for address in addresses_of(name) if not is_loopback(address))
 
 

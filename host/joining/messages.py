@@ -55,6 +55,13 @@ class Machine(Struct, frozen=True):
     """Whether its version understands `Busy`."""
     knows_sbd: bool = False
     """Whether its version sets up SBD when it joins."""
+    other_addresses: tuple[str, ...] = ()
+    """The addresses that `interfaces` omits, such as secondary IPv4 addresses."""
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """All addresses to which the machine's name may resolve."""
+        return (*(interface.address for interface in self.interfaces), *self.other_addresses)
 
 
 class LinkOffer(Struct, frozen=True):
