@@ -86,9 +86,14 @@ def start() -> None:
     if systemd_unit.has_unit(UNIT):
         if reason := systemd_unit.run_systemctl("start", UNIT):
             raise CorosyncError(f"Corosync failed to start: {reason}")
-        if not is_running():
-            raise CorosyncError(f"Corosync was started but is not running; run 'systemctl status {UNIT}' for details")
-        return
+        if is_running():
+            return
+        if systemd_unit.query_unit(UNIT).sub == "exited":
+            raise CorosyncError(
+                f"{UNIT} is a compatibility unit that does not start Corosync. If you added 'engine corosync' to "
+                "ha.cf by hand, run 'pacekeeper place' to restore Corosync's own unit"
+            )
+        raise CorosyncError(f"Corosync was started but is not running; run 'systemctl status {UNIT}' for details")
     # Use -f, because in the background Corosync reports success before it has opened anything. Keep SIGPIPE ignored,
     # because Corosync still writes to standard error after this process closes the pipe.
     process = subprocess.Popen(
