@@ -118,6 +118,15 @@ def uses_node_attributes(rule: Rule) -> bool:
     return False
 
 
+def differs_between_resources(condition: Condition) -> bool:
+    """Return whether a rule's result or score can depend on the resource's settings or name."""
+    if isinstance(condition, Rule):
+        return "%" in (condition.score_attribute or "") or any(map(differs_between_resources, condition.conditions))
+    if isinstance(condition, NodeCondition):
+        return condition.source != "literal" or "%" in condition.attribute
+    return not isinstance(condition, DateCondition)
+
+
 def _condition_passes(condition: Condition, context: RuleContext) -> bool:
     if isinstance(condition, Rule):
         return passes(condition, context)

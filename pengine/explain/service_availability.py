@@ -230,8 +230,8 @@ class _ServiceStatus:
         for node in cluster.nodes:
             if OTHER_MANAGER in node.attributes:
                 return f"another cluster manager still runs on {node.name}"
-            left = re.findall(r"(?:^|[ ,])([^ ,=:]+)", node.attributes.get(LEFT_RUNNING, ""))
-            if not node.online and names.intersection(left):
+            left = "" if node.online else node.attributes.get(LEFT_RUNNING, "")
+            if left and names.intersection(re.findall(r"(?:^|[ ,])([^ ,=:]+)", left)):
                 return f"the cluster software on {node.name} stopped and left the service running unmonitored"
         lost = [
             node.name for node in cluster.nodes if (node.is_missing if node.is_remote_kind else node.may_be_partitioned)

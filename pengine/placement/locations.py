@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.values.regex_matcher import posix_pattern
 from cib.values.regex_parser import PatternError
-from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, expand_submatches, passes
+from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, differs_between_resources, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
 from ipc.text.integer_parsing import is_number
 from pengine.constants import (
@@ -126,6 +126,9 @@ def _add(
 
 def _add_rule_scores(cluster: Cluster, location: Location, rule: Rule, submatches: tuple[str, ...]) -> None:
     location.rule, location.submatches = rule, submatches
+    if cluster.locations and cluster.locations[-1].rule is rule and not differs_between_resources(rule):
+        location.scores.update(cluster.locations[-1].scores)  # the previous resource of a set, tag or pattern
+        return
     for node in cluster.nodes:
         score = _rule_score(cluster, location, rule, node, node.attributes)
         if score is not None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from lxml import etree
 
+from cib.values.rules import passes
 from pengine.scheduler import schedule
 from pengine.unpack import unpack_element
 
@@ -51,3 +53,29 @@ def test_capture_groups_expand_in_rule_attributes() -> None:
     starts, _ = places(f'<rsc_location id="l" rsc-pattern="^([[:alpha:]]+)[0-9]$">{rule}</rsc_location>'
                        '<rsc_location id="m" rsc="db1" node="n2" score="60"/>')  # fmt: skip
     assert starts == ["n1"], "70 by the pattern, 60 on the other node"
+
+
+@pytest.mark.parametrize(
+    ("score", "expression", "banned", "evaluations"),
+    [
+        ('score="-INFINITY"', 'attribute="weight-db" operation="defined"', {"db", "web"}, 2),
+        ('score="-INFINITY"', 'attribute="weight-%0" operation="defined"', {"db"}, 4),
+        ('score="-INFINITY"', 'attribute="#uname" operation="eq" value="avoid" value-source="meta"', {"web"}, 4),
+        ('score-attribute="weight-%0"', 'attribute="#uname" operation="defined"', {"db"}, 4),
+    ],
+)
+def test_a_rule_is_evaluated_for_each_resource_only_if_needed(monkeypatch, score, expression, banned, evaluations):
+    calls = []
+    monkeypatch.setattr("pengine.placement.locations.passes", lambda *given: calls.append(1) or passes(*given))
+    rule = f'<rule id="r" {score}><rule id="inner"><expression id="e" {expression}/></rule></rule>'
+    web = (
+        '<primitive id="web" class="ocf" provider="pacemaker" type="Dummy">'
+        '<meta_attributes id="m"><nvpair id="m1" name="avoid" value="n1"/></meta_attributes></primitive></resources>'
+    )
+    cib = CIB.format(name="db", constraint=f'<rsc_location id="l" rsc-pattern=".+">{rule}</rsc_location>')
+    cib = cib.replace("</resources>", web).replace('"70"', '"-INFINITY"')
+
+    cluster = schedule(unpack_element(etree.fromstring(cib)), 1_700_000_000).cluster
+
+    assert {each.resource.id for each in cluster.locations if each.scores.get(0, 0) < 0} == banned
+    assert len(calls) == evaluations
