@@ -116,6 +116,9 @@ class _IdleWatch:
 
     def _watch(self) -> None:
         deadline = time.monotonic() + IDLE_S
+        # A client that finds no controller asks the heartbeat daemon for the reason, which would slow the start down.
+        while not self._directories.crmd_socket.exists() and time.monotonic() < deadline:
+            time.sleep(CONNECT_EVERY_S)
         while self._at is None and time.monotonic() < deadline:
             try:
                 with Client.connect(self._directories) as client:
