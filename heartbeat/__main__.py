@@ -10,14 +10,12 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.config.log_destinations import agents_log, facility_of, logfile_of
-from heartbeat.corosync.runtime_config import RingUnusable, query_ring
-from heartbeat.daemon.base_daemon import LocalNode
-from heartbeat.daemon.corosync_stack import CorosyncDaemon
+from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
 from heartbeat.preflight_checks import check_files
@@ -70,17 +68,24 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     try:
         if start_state(os.environ):
             directories.start_state_pending.touch()
-        daemon: HeartbeatDaemon | CorosyncDaemon
+        daemon: BaseDaemon[Any, Any]
+        # Load only the selected stack. It cannot change while the daemon runs.
         if config.engine == "corosync":
-            daemon = CorosyncDaemon(place, config, checked.keys, saved, query_ring(name), log, command_of)
+            from heartbeat.corosync.runtime_config import RingUnusable, query_ring  # noqa: PLC0415
+            from heartbeat.daemon.corosync_stack import CorosyncDaemon  # noqa: PLC0415
+
+            try:
+                daemon = CorosyncDaemon(place, config, checked.keys, saved, query_ring(name), log, command_of)
+            except RingUnusable as error:
+                _fail(str(error))
+                return NOT_CONFIGURED
         else:
+            from heartbeat.daemon.native_stack import HeartbeatDaemon  # noqa: PLC0415
+
             daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
         if recorded_engine(directories.state) != config.engine:  # first start; `check_files` rejects later changes
             record_engine(directories.state, config.engine)
         return asyncio.run(daemon.run(_when_ready(log)))
-    except RingUnusable as error:
-        _fail(str(error))
-        return NOT_CONFIGURED
     except OSError as error:
         return _fail(str(error))
     finally:

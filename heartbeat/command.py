@@ -19,8 +19,6 @@ from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.reload_diff import describe_reload
-from heartbeat.corosync import service_control
-from heartbeat.corosync.runtime_config import RingUnusable
 from heartbeat.environment_file import read_assignments
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
@@ -313,12 +311,15 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
 def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -> int:
     """Start Corosync if ha.cf selects it as the cluster stack. Return an exit code."""
     config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
+    if config is None or config.engine != "corosync":
+        return OK
+    from heartbeat.corosync import runtime_config, service_control  # noqa: PLC0415 - slow to import
+
     try:
-        if config is not None and config.engine == "corosync":
-            service_control.start_for(_node(options))
-    except (OSError, RingUnusable) as error:
+        service_control.start_for(_node(options))
+    except (OSError, runtime_config.RingUnusable) as error:
         _print_error(f"heartbeat: {error}\nheartbeat: nothing was started")
-        return NOT_CONFIGURED if isinstance(error, RingUnusable) else FAILED
+        return NOT_CONFIGURED if isinstance(error, runtime_config.RingUnusable) else FAILED
     return OK
 
 

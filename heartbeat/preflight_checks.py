@@ -18,7 +18,6 @@ from heartbeat.config.cluster_stack import last_engine
 from heartbeat.config.cluster_wide_settings import cluster_wide_values, differences
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, describe
-from heartbeat.corosync import service_control
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, check_links, plan_links
 from ipc import entry_points
@@ -193,13 +192,12 @@ def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
     checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else ())
     right, lines = _check_in_subprocess(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
-    if (
-        checked.config is not None
-        and checked.config.engine == "corosync"
-        and (obstacle := service_control.preflight_error(node))
-    ):
-        right = False
-        others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
+    if checked.config is not None and checked.config.engine == "corosync":
+        from heartbeat.corosync import service_control  # noqa: PLC0415 - slow to import; no daemon runs this check
+
+        if obstacle := service_control.preflight_error(node):
+            right = False
+            others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
     lines = (*checked.lines, *lines, *map(render, others))
     return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
 

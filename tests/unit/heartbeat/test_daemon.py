@@ -408,12 +408,22 @@ def test_services_do_not_inherit_oom_protection(nodes: tuple[Node, Node]) -> Non
     assert values == {"lrmd": "0\n", "crmd": "300\n"}
 
 
-def test_the_daemon_imports_nothing_heavy() -> None:
-    program = "import sys, heartbeat.__main__; print('\\n'.join(sorted(sys.modules)))"
+def imported_with(modules: str) -> set[str]:
+    program = f"import sys, {modules}; print('\\n'.join(sorted(sys.modules)))"
     done = subprocess.run(
         [sys.executable, "-P", "-c", program], env={"PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=True
     )
-    loaded = {name.partition(".")[0] for name in done.stdout.split()}
+    return set(done.stdout.split())
+
+
+def test_the_native_stack_starts_without_the_corosync_modules() -> None:
+    assert not imported_with("heartbeat.command") & {"heartbeat.corosync", "cryptography", "asyncio"}
+    assert "heartbeat.corosync" not in imported_with("heartbeat.__main__, heartbeat.daemon.native_stack")
+
+
+def test_the_daemon_imports_nothing_heavy() -> None:
+    modules = imported_with("heartbeat.__main__, heartbeat.daemon.native_stack, heartbeat.daemon.corosync_stack")
+    loaded = {name.partition(".")[0] for name in modules}
     heavy = {"lxml", "argparse", "xml", "rich", "lark", "jinja2", "pyroute2", "prompt_toolkit", "json", "http"}
     ours = {"cib", "crmd", "lrmd", "pengine", "stonith", "crmsh", "manage", "host", "ocf", "lab"}
     assert loaded & (heavy | ours) == set()
