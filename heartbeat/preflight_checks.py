@@ -224,10 +224,17 @@ def _compare_with_members(directories: NodeDirectories, node: str, config: HaCon
     return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]
 
 
+def _has_first_start_input(directories: NodeDirectories, named: ForImport) -> bool:
+    """Return whether a node that has never started has stonith lines or a cib.xml."""
+    has_input = bool(named.stonith) or (directories.cib / "cib.xml").exists()
+    return has_input and not (directories.cib / "cib.history").exists()
+
+
 def _check_in_subprocess(directories: NodeDirectories, named: ForImport) -> tuple[bool, tuple[str, ...]]:
+    """Run `crmd.start_check` if it has anything to check. Return whether the check passed, and its messages."""
     path = directories.config / "haresources"
     try:
-        if not path.exists() and not named.stonith and not (directories.cib / "cib.xml").exists():
+        if not path.exists() and not _has_first_start_input(directories, named):
             return True, ()
     except PermissionError as error:
         return False, (f"{error.filename}: error: permission denied; run this command as root or the daemons' user",)

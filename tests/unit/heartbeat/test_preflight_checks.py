@@ -60,3 +60,16 @@ def test_stonith_parameter_file_is_checked(tmp_path: Path) -> None:
     assert f"chmod 600 {parameters}" in checked(tmp_path, f"stonith external/ipmi {parameters}", 0o600)
     parameters.chmod(0o600)
     assert "all users" not in checked(tmp_path, f"stonith external/ipmi {parameters}", 0o644)
+
+
+def test_after_the_first_start_only_haresources_needs_the_checker_process(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("heartbeat.preflight_checks.module_command", lambda module: (["false"], {}))
+    checked(tmp_path, "", 0o600)
+    directories = NodeDirectories(*[tmp_path] * 4)
+    directories.cib.mkdir()
+    (directories.cib / "cib.xml").touch()
+    assert check_all(directories, "n1").config is None
+    (directories.cib / "cib.history").touch()
+    assert check_all(directories, "n1").config is not None
+    (tmp_path / "haresources").touch()
+    assert check_all(directories, "n1").config is None
