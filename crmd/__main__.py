@@ -1,13 +1,16 @@
 """Entry point of `python -m crmd`, which runs the controller or checks the node's configuration."""
 
-import argparse
-import sys
+from ipc.startup_imports import startup_imports
 
-from cib.tree.xpath_cost import CostGuard
-from crmd.daemon.configuration_check import UnusableConfiguration, preview, problems
-from crmd.daemon.daemon import run
-from ipc import exit_codes
-from ipc.files.node_directories import NodeDirectories
+with startup_imports(__name__):
+    import argparse
+    import sys
+
+    from cib.tree.xpath_cost import CostGuard
+    from crmd.daemon.configuration_check import UnusableConfiguration, preview, problems
+    from crmd.daemon.daemon import run
+    from ipc import exit_codes
+    from ipc.files.node_directories import NodeDirectories
 
 
 def main(arguments: list[str]) -> int:

@@ -4,30 +4,33 @@ The `heartbeat` command starts this process and passes the node's directories in
 init scripts: 6 for an invalid configuration and 1 for any other startup failure.
 """
 
-import asyncio
-import os
-import sys
-import time
-from collections.abc import Callable
-from pathlib import Path
-from typing import Any
+from ipc.startup_imports import startup_imports
 
-from heartbeat.config.cluster_stack import record_engine, recorded_engine
-from heartbeat.config.log_destinations import agents_log, facility_of, logfile_of
-from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
-from heartbeat.daemon.log import Log
-from heartbeat.daemon.state_file import StateUnreadable, read_state
-from heartbeat.lock_file import take_lock
-from heartbeat.preflight_checks import check_files
-from heartbeat.realtime_scheduling import release_large_blocks_eagerly
-from heartbeat.supervision.child_processes import CommandOf
-from heartbeat.systemd_unit import notify
-from ipc.files.node_directories import NodeDirectories
-from ipc.log.record import Note
-from ipc.log.rotation import OUTPUT_VARIABLE, reopen_output
-from ipc.log.syslog import FACILITY_VARIABLE
-from ipc.module_command import module_command
-from ipc.node_options import start_state
+with startup_imports(__name__):
+    import asyncio
+    import os
+    import sys
+    import time
+    from collections.abc import Callable
+    from pathlib import Path
+    from typing import Any
+
+    from heartbeat.config.cluster_stack import record_engine, recorded_engine
+    from heartbeat.config.log_destinations import agents_log, facility_of, logfile_of
+    from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
+    from heartbeat.daemon.log import Log
+    from heartbeat.daemon.state_file import StateUnreadable, read_state
+    from heartbeat.lock_file import take_lock
+    from heartbeat.preflight_checks import check_files
+    from heartbeat.realtime_scheduling import release_large_blocks_eagerly
+    from heartbeat.supervision.child_processes import CommandOf
+    from heartbeat.systemd_unit import notify
+    from ipc.files.node_directories import NodeDirectories
+    from ipc.log.record import Note
+    from ipc.log.rotation import OUTPUT_VARIABLE, reopen_output
+    from ipc.log.syslog import FACILITY_VARIABLE
+    from ipc.module_command import module_command
+    from ipc.node_options import start_state
 
 NOT_CONFIGURED = 6
 FAILED = 1

@@ -2,15 +2,18 @@
 ipc.files.node_directories).
 """
 
-import asyncio
-import sys
+from ipc.startup_imports import startup_imports
 
-from ipc.files.node_directories import NodeDirectories
-from ipc.log.rotation import follow_rotation
-from ipc.supervision import STOP_ALL_OPTION
-from ipc.system.process_priority import give_up_realtime
-from lrmd.agent_environment import inherited
-from lrmd.daemon import EXIT_LOCKED, ExecutorDaemon, take_lock
+with startup_imports(__name__):
+    import asyncio
+    import sys
+
+    from ipc.files.node_directories import NodeDirectories
+    from ipc.log.rotation import follow_rotation
+    from ipc.supervision import STOP_ALL_OPTION
+    from ipc.system.process_priority import give_up_realtime
+    from lrmd.agent_environment import inherited
+    from lrmd.daemon import EXIT_LOCKED, ExecutorDaemon, take_lock
 
 
 def main() -> int:

@@ -5,18 +5,20 @@ It has no persistent state, so its parent may kill and restart it at any time.
 
 from __future__ import annotations
 
-import gc
-import os
-import sys
+from ipc.startup_imports import startup_imports
 
-from ipc import exit_codes
-from ipc.log.rotation import follow_rotation, reopen_output
-from ipc.transport.framing import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
-from ipc.version import VERSION
-from pengine.gc_pause import paused_gc
-from pengine.local_timezone import local_zone
-from pengine.wire import WireError
-from pengine.worker import Worker
+with startup_imports(__name__):
+    import os
+    import sys
+
+    from ipc import exit_codes
+    from ipc.log.rotation import follow_rotation, reopen_output
+    from ipc.transport.framing import READ_BYTES, FrameReader, FrameTooLarge, encode_frame
+    from ipc.version import VERSION
+    from pengine.gc_pause import paused_gc
+    from pengine.local_timezone import local_zone
+    from pengine.wire import WireError
+    from pengine.worker import Worker
 
 
 def main() -> int:
@@ -25,7 +27,6 @@ def main() -> int:
         sys.stdout.write(f"Pacekeeper {VERSION}\nscheduler: plain Python\n")
         return exit_codes.OK
     follow_rotation(lambda: reopen_output(worker=True))
-    gc.freeze()
     frames = FrameReader()
     worker = Worker(local_zone(os.environ.get("TZ")), as_run=True)
     while data := os.read(sys.stdin.fileno(), READ_BYTES):

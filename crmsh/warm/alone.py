@@ -54,7 +54,7 @@ def main() -> NoReturn:
         sys.stderr.write(f"pacekeeper: {wrong}: run 'pacekeeper --help' to list the commands\n")
         exit_quickly(exit_codes.USAGE)
     set_process_name(sys.argv[0])
-    if sys.argv[0] in TOOLS or sys.argv[0] == "crm":
+    if sys.argv[0] in TOOLS or sys.argv[0] in ("crm", "heartbeat"):
         gc.set_threshold(GC_THRESHOLD)
     module, _, function = known[sys.argv[0]].partition(":")
     exit_quickly(getattr(import_module(module), function)())

@@ -1,0 +1,28 @@
+"""Garbage collection during and after the imports of an entry point."""
+
+import gc
+
+from ipc.startup_imports import startup_imports
+
+
+def is_scanned(wanted: object) -> bool:
+    return any(each is wanted for each in gc.get_objects())
+
+
+def test_a_daemon_collects_only_objects_created_after_its_imports() -> None:
+    try:
+        with startup_imports("__main__"):
+            assert not gc.isenabled()
+            imported = []
+        assert gc.isenabled()
+        assert not is_scanned(imported)
+        assert is_scanned([])
+    finally:
+        gc.unfreeze()
+
+
+def test_importing_an_entry_point_does_not_affect_the_collector() -> None:
+    with startup_imports("crmd.__main__"):
+        assert gc.isenabled()
+        imported = []
+    assert is_scanned(imported)
