@@ -5,8 +5,9 @@ machines, so nodes exchange and compare addresses without the zone. The zone is 
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
+
+import msgspec
 
 UDP_HEADER_BYTES, TCP_HEADER_BYTES = 8, 20
 _LINK_LOCAL_BITS = 10
@@ -87,8 +88,7 @@ def common_bits(one: str, other: str) -> int:
     return min(bits, _LINK_LOCAL_BITS) if is_link_local(one) else bits
 
 
-@dataclass(frozen=True, slots=True)
-class OwnAddress:
+class OwnAddress(msgspec.Struct, frozen=True):
     """An IPv6 address of this machine."""
 
     device: str

@@ -1,6 +1,6 @@
 """The membership protocol's timeouts and delays, derived from the timeouts in ha.cf."""
 
-from dataclasses import dataclass
+import msgspec
 
 FEW_PEERS = 4
 """Up to this number of peers, no work is delayed to reduce load."""
@@ -14,8 +14,7 @@ def watchdog_timeout_ms(silence_ms: int) -> int:
     return 1000 * max(WATCHDOG_S_MIN, -(-silence_ms // 1000))
 
 
-@dataclass(frozen=True, slots=True)
-class Timing:
+class Timing(msgspec.Struct, frozen=True):
     """The timeouts from ha.cf and the values derived from them, in milliseconds."""
 
     keepalive_ms: int

@@ -13,8 +13,9 @@ import socket
 import subprocess
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
+
+import msgspec
 
 from ipc.files.node_directories import NodeDirectories
 
@@ -28,8 +29,7 @@ _SECONDS = {"y": 31_557_600, "month": 2_629_800, "w": 604_800, "d": 86_400, "h":
 """The length in seconds of each time unit that systemd prints; see systemd.time(7)."""
 
 
-@dataclass(frozen=True, slots=True)
-class Unit:
+class Unit(msgspec.Struct, frozen=True):
     """The state of a systemd unit. All fields are empty if systemd did not respond."""
 
     active: str = ""

@@ -7,8 +7,9 @@ sample file and the ResourceManager script of Heartbeat 3.0.
 import ipaddress
 import posixpath
 import re
-from dataclasses import dataclass, field
 from pathlib import Path
+
+import msgspec
 
 from ipc.text.config_file_errors import Problem, Severity, has_errors, is_plain, lines_of
 from ipc.text.encodings import as_utf8
@@ -44,8 +45,7 @@ _SECONDS = re.compile(r"[0-9]{1,5}", re.ASCII)
 _ANNOTATION = re.compile(r"-{5,}.*$")
 
 
-@dataclass(frozen=True, slots=True)
-class ServiceAddress:
+class ServiceAddress(msgspec.Struct, frozen=True):
     """A virtual IP address in haresources. A bare address implies the `IPaddr` script."""
 
     line: int
@@ -62,8 +62,7 @@ class ServiceAddress:
     broadcast: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Script:
+class Script(msgspec.Struct, frozen=True):
     """A resource.d or init.d script, with the arguments that precede the action."""
 
     line: int
@@ -75,8 +74,7 @@ class Script:
 Resource = ServiceAddress | Script
 
 
-@dataclass(frozen=True, slots=True)
-class ResourceLine:
+class ResourceLine(msgspec.Struct, frozen=True):
     """One logical line of haresources: a resource group and its preferred node."""
 
     line: int
@@ -84,8 +82,7 @@ class ResourceLine:
     resources: tuple[Resource, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class HaresourcesResult:
+class HaresourcesResult(msgspec.Struct, frozen=True):
     """The result of parsing haresources. `lines` is empty if any problem is an error."""
 
     lines: tuple[ResourceLine, ...]
@@ -127,15 +124,14 @@ class BadResource(ValueError):
         self.expected = expected
 
 
-@dataclass(slots=True)
-class _Parser:
+class _Parser(msgspec.Struct):
     path: Path
     nodes: tuple[str, ...]
-    problems: list[Problem] = field(default_factory=list)
-    lines: list[ResourceLine] = field(default_factory=list)
-    first: dict[str, int] = field(default_factory=dict)
+    problems: list[Problem] = msgspec.field(default_factory=list)
+    lines: list[ResourceLine] = msgspec.field(default_factory=list)
+    first: dict[str, int] = msgspec.field(default_factory=dict)
     """The line that first uses each address, mount point or script, for detecting duplicates."""
-    disks: dict[str, tuple[int, int]] = field(default_factory=dict)
+    disks: dict[str, tuple[int, int]] = msgspec.field(default_factory=dict)
     """For each mounted device, the starting line of the first group that uses it and the line of that mount."""
 
     def report(self, severity: Severity, line: int, text: str, value: str = "", expected: str = "") -> None:

@@ -1,8 +1,9 @@
 """The tables of supported and ignored ha.cf directives, and the functions that parse their values."""
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
 from typing import Literal
+
+import msgspec
 
 from heartbeat.config import ha_cf_values as values
 from heartbeat.config.cib_import_settings import StonithLine
@@ -14,23 +15,22 @@ from heartbeat.messages import Engine
 from ipc.time_units import Milliseconds
 
 
-@dataclass(slots=True)
-class HaCfDraft:
+class HaCfDraft(msgspec.Struct):
     """The values collected while parsing ha.cf."""
 
-    seen: dict[str, int] = field(default_factory=dict)
+    seen: dict[str, int] = msgspec.field(default_factory=dict)
     """The number of the last line on which each directive appeared."""
-    failed: set[str] = field(default_factory=set)
+    failed: set[str] = msgspec.field(default_factory=set)
     """Directives with an invalid value. Later checks skip them."""
-    durations: dict[str, Milliseconds] = field(default_factory=dict)
-    numbers: dict[str, int] = field(default_factory=dict)
-    words: dict[str, str | None] = field(default_factory=dict)
-    nodes: list[tuple[str, int]] = field(default_factory=list)
-    links: list[tuple[Link, int]] = field(default_factory=list)
-    dispensable: set[Link] = field(default_factory=set)
+    durations: dict[str, Milliseconds] = msgspec.field(default_factory=dict)
+    numbers: dict[str, int] = msgspec.field(default_factory=dict)
+    words: dict[str, str | None] = msgspec.field(default_factory=dict)
+    nodes: list[tuple[str, int]] = msgspec.field(default_factory=list)
+    links: list[tuple[Link, int]] = msgspec.field(default_factory=list)
+    dispensable: set[Link] = msgspec.field(default_factory=set)
     """The links from `ucast6`, `mcast6` and `udp` lines, which earlier versions ignored."""
-    ping: list[str] = field(default_factory=list)
-    stonith: list[StonithLine] = field(default_factory=list)
+    ping: list[str] = msgspec.field(default_factory=list)
+    stonith: list[StonithLine] = msgspec.field(default_factory=list)
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
     realtime: bool = True
     remote_commands: bool = True
@@ -45,8 +45,7 @@ DirectiveParser = Callable[[HaCfDraft, int, list[str]], list[str]]
 """A function that stores the values of one line in the draft and returns warnings. It may raise BadValue."""
 
 
-@dataclass(frozen=True, slots=True)
-class Directive:
+class Directive(msgspec.Struct, frozen=True):
     """The syntax of an ha.cf directive and the function that parses it."""
 
     form: str
@@ -157,7 +156,7 @@ def _ucast6_of(draft: HaCfDraft, words: list[str]) -> Ucast:
         raise BadValue(" ".join(words[1:]), DIRECTIVES["ucast6"].form)
     link = _ucast_of(draft, words)
     if parsed(link.address) is None:
-        return replace(link, only_ipv6=True)
+        return msgspec.structs.replace(link, only_ipv6=True)
     if not is_ipv6(link.address):
         raise BadValue(link.address, "an IPv6 address such as fd00::2, or a host name")
     return link

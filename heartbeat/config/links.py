@@ -1,6 +1,6 @@
 """The broadcast, multicast and unicast links that ha.cf can define, and the arbiter's address."""
 
-from dataclasses import dataclass
+import msgspec
 
 from heartbeat.ip_addresses import is_ipv6, parsed
 
@@ -8,16 +8,14 @@ UDP_PORT_DEFAULT = 694
 """The port that IANA assigns to the ha-cluster service."""
 
 
-@dataclass(frozen=True, slots=True)
-class Bcast:
+class Bcast(msgspec.Struct, frozen=True):
     """A broadcast link, defined by `bcast DEVICE`."""
 
     device: str
     port: int = UDP_PORT_DEFAULT
 
 
-@dataclass(frozen=True, slots=True)
-class Mcast:
+class Mcast(msgspec.Struct, frozen=True):
     """A multicast link, defined by `mcast DEVICE GROUP PORT TTL LOOP`."""
 
     device: str
@@ -27,8 +25,7 @@ class Mcast:
     loop: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Ucast:
+class Ucast(msgspec.Struct, frozen=True):
     """A unicast link to one peer, defined by `ucast DEVICE ADDRESS`. A node never sends to its own address."""
 
     device: str
@@ -45,8 +42,7 @@ class Ucast:
         return parsed(self.address) is None or is_ipv6(self.address) == is_ipv6(address)
 
 
-@dataclass(frozen=True, slots=True)
-class ArbiterAddress:
+class ArbiterAddress(msgspec.Struct, frozen=True):
     """The name and address of a two-node cluster's arbiter, defined by `arbiter NAME [ADDRESS]`."""
 
     name: str

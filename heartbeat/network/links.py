@@ -5,7 +5,8 @@ import errno
 import socket
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+
+import msgspec
 
 from heartbeat.config.links import Bcast, Link, Mcast, Ucast
 from heartbeat.file_changes import NarrowPath
@@ -40,8 +41,7 @@ class LinkError(OSError):
     """A link in ha.cf cannot be used on this machine. The message names the link and the cause."""
 
 
-@dataclass(slots=True)
-class LastHeard:
+class LastHeard(msgspec.Struct):
     """The source address and time of a peer's last packet on a link."""
 
     address: str
@@ -50,8 +50,7 @@ class LastHeard:
     """The time since which the peer has reported that it receives no heartbeats from this node."""
 
 
-@dataclass(frozen=True, slots=True)
-class LinkPlan:
+class LinkPlan(msgspec.Struct, frozen=True):
     """A configured link with resolved addresses. `ucast` lines with the same device, port and family form one link."""
 
     lines: tuple[Link, ...]
@@ -83,8 +82,7 @@ class LinkPlan:
         return best_local_ipv6_addresses(ipv6_addresses(), line.device, self.addresses, is_routed=is_routed)
 
 
-@dataclass(slots=True, eq=False)
-class UdpLink:
+class UdpLink(msgspec.Struct, eq=False):
     """An open UDP link to the other nodes.
 
     Its IPv6 addresses are stored without a `%interface` suffix, because the link has only one interface.
@@ -105,10 +103,10 @@ class UdpLink:
     plan: LinkPlan
     bind: str | None = None
     """The local address given with `--bind`, if any."""
-    heard: dict[str, LastHeard] = field(default_factory=dict)
-    guests: dict[str, str] = field(default_factory=dict)
+    heard: dict[str, LastHeard] = msgspec.field(default_factory=dict)
+    guests: dict[str, str] = msgspec.field(default_factory=dict)
     """The learned addresses of peers, where ha.cf does not list them (`heartbeat.network.link_manager`)."""
-    narrow: dict[str, NarrowPath] = field(default_factory=dict)
+    narrow: dict[str, NarrowPath] = msgspec.field(default_factory=dict)
     """The MTU black holes on this link, by peer (`heartbeat.network.mtu_probes`)."""
     retired: bool = False
     """Whether the link was removed from ha.cf. It stays open while a peer depends on it."""

@@ -5,8 +5,9 @@ import grp
 import os
 import socket
 import struct
-from dataclasses import dataclass
 from pathlib import Path
+
+import msgspec
 
 from ipc.access.permission_table import ClientCategory
 
@@ -22,8 +23,7 @@ _GROUPS_BYTES_MAX = 1024
 """Python's size limit for a socket option, which allows 256 groups."""
 
 
-@dataclass(frozen=True, slots=True)
-class Credentials:
+class Credentials(msgspec.Struct, frozen=True):
     """The PID, user and groups of a client process at the time it connected."""
 
     pid: int
