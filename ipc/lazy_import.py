@@ -32,13 +32,17 @@ class _Module:
         return call
 
 
-def on_demand(module: str) -> _Module:
-    """Return a proxy that imports the module when one of its functions is first called."""
-    _put_off.add(module)
+def on_demand(module: str, *, preload: bool = True) -> _Module:
+    """Return a proxy that imports the module when one of its functions is first called.
+
+    Pass `preload=False` to exclude a large and rarely used module from `import_deferred_modules`.
+    """
+    if preload:
+        _put_off.add(module)
     return _Module(module)
 
 
 def import_deferred_modules() -> None:
-    """Import all deferred modules now, so that a long-running server does not delay later requests."""
+    """Import the deferred modules now, so that a long-running server does not delay later requests."""
     while _put_off:
         import_module(_put_off.pop())

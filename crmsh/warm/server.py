@@ -55,6 +55,7 @@ def main() -> None:
     os.chdir("/")
     os.umask(0o077)
     follow_rotation()
+    gc.disable()  # one collection after the imports is enough
     tools = load(WARM_TOOLS)
     for module in MODULES:
         importlib.import_module(module)
@@ -64,6 +65,7 @@ def main() -> None:
     gc.collect()
     gc.freeze()  # a collection in a fork would touch, and so copy, every page
     gc.set_threshold(GC_THRESHOLD)
+    gc.enable()
 
     def serve_call(connection: socket.socket, taken: Callable[[], object]) -> None:
         handle_call(connection, tools if _stamp() == INSTALLED else {}, likeness, taken)

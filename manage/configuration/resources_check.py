@@ -19,7 +19,7 @@ from manage.configuration.working_copy import WorkingCopy
 if TYPE_CHECKING:
     from manage.configuration import node_addresses
 else:
-    node_addresses = on_demand("manage.configuration.node_addresses")
+    node_addresses = on_demand("manage.configuration.node_addresses", preload=False)
 
 
 def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool) -> list[Report]:

@@ -21,7 +21,7 @@ from manage.language.lalr_parser import Tables
 if TYPE_CHECKING:
     from manage.language import parser_table_generator
 else:
-    parser_table_generator = on_demand("manage.language.parser_table_generator")
+    parser_table_generator = on_demand("manage.language.parser_table_generator", preload=False)
 
 _FORM = 1
 """The version of the cache format."""
