@@ -115,7 +115,8 @@ class ActionQueue:
         change = self._jobs.change(order.name, user)
 
         def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-            revert_change(backend, change.before, change.after)
+            for warning in revert_change(backend, change.before, change.after):
+                tell(warning)
 
         return ActionDefinition("Undo", f"Undo: {self.job(order.name, user).title}", "", work)
 

@@ -115,7 +115,8 @@ def _undo_action(found: Documents) -> ActionDefinition:
 
     def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
         backend = WithoutStatus(backend)
-        revert_change(backend, *_texts(found, backend.read()))
+        for warning in revert_change(backend, *_texts(found, backend.read())):
+            tell(warning)
         if version.skipped:
             tell(f"This undoes all changes between versions {version.followed} and {version.version}.")
 
@@ -133,12 +134,15 @@ def _rollback_action(found: Documents, later: Sequence[Version]) -> ActionDefini
                 text = "this version contains old passwords: roll back in the console of the node that archived it"
                 raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
         copy = read_copy(backend)
-        load_configuration_from(copy, data, f"version {found.version.version}")
+        for warning in load_configuration_from(copy, data, f"version {found.version.version}"):
+            tell(warning)
         commit(copy, backend)
         for one in later[:NAMED_MAX]:
             who = f" by {one.user}" if one.user else ""
             tell(f"Also undone: {', '.join(one.changed) or 'an unnamed change'}{who} ({one.version})")
         if len(later) > NAMED_MAX:
             tell(f"And {len(later) - NAMED_MAX} more.")
+        if later:
+            tell("Values that the cluster or its agents maintain, such as promotion scores, are not rolled back.")
 
     return ActionDefinition("Roll back to this version", "Roll back to version {}", "", work)

@@ -29,6 +29,9 @@ from manage.cib_backend import Backend, BackendError
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
+from manage.configuration.sections import configuration_in
+from manage.configuration.undeclared_values import keep_cluster_state
+from manage.configuration.working_copy import WorkingCopy
 from manage.text_diff import configuration_differences
 
 LIVE, UNNAMED = "live", "tmp"
@@ -152,7 +155,11 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
     if not _confirm_removed_resources(session, parse_xml(live.read()), configuration):
         raise CommandError(f"'{name}' was not written")
-    request = Request(op="replace", section="configuration", xml=to_line(configuration).encode())
+    copy = WorkingCopy(root, with_status=False)
+    # Read the CIB again, because the state may have changed while the user answered.
+    for warning in keep_cluster_state(configuration_in(parse_xml(live.read())), copy):
+        session.warning(warning)
+    request = Request(op="replace", section="configuration", xml=to_line(copy.root).encode())
     try:
         live.apply([request], session.force)
     except BackendError as error:

@@ -28,6 +28,7 @@ from manage.actions.configuration_switch import (
     with_stopped,
 )
 from manage.actions.failure_cleanup import clean_up_new_start_failures
+from manage.actions.undo import reversed_change
 from manage.actions.wait_idle import wait_until_idle
 from manage.common.durations import seconds
 from manage.common.option_parser import REQUIRED, Option, Parsed, parse
@@ -271,9 +272,9 @@ class _ApplyRun:
 
     def _roll_back(self, change: WorkingCopy) -> None:
         """Undo only this run's change, and raise CommandError with the result."""
-        reverse = WorkingCopy.between(change.cib, change.base)
 
         def prepare(cib: Element) -> WorkingCopy:
+            reverse, _ = reversed_change(change.base, change.cib, cib)
             undone = WorkingCopy.between(cib, rebased(reverse, cib).root)
             reject_unmanaged(removals_of(undone))
             return undone

@@ -64,7 +64,15 @@ def _versions() -> tuple[ArchivedCib, ...]:
 
 
 def _load_version(session: ShellSession, version: ArchivedCib) -> None:
-    load_version(session.copy, version)
+    for warning in load_version(session.copy, version):
+        session.warning(warning)
+    session.print_notices()
+    if not session.copy.changed:
+        session.warning(
+            f"nothing was restored: version {version.version} equals the current configuration, apart from values "
+            "that the cluster maintains. Run 'crm configure checkpoints' to choose an earlier version"
+        )
+        return
     session.info(
         f"version {version.version} is now the working copy: run 'diff' to review it and 'commit' to restore it"
     )

@@ -18,6 +18,8 @@ from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import named_values
 from manage.configuration.load_objects import load_objects
+from manage.configuration.sections import configuration_in
+from manage.configuration.undeclared_values import keep_cluster_state
 from manage.language.parsed_objects import ConfigurationObject
 from manage.language.quoting_and_highlighting import Writer
 from manage.language.xml_conversion import write
@@ -97,6 +99,9 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
     method = arguments[0] if arguments and arguments[0] in ("replace", "update") else ""
     names = arguments[1:] if method else arguments
     load_objects(session.copy, _objects(session, _file(session, names)), method or "update")
+    if method == "replace":
+        for warning in keep_cluster_state(configuration_in(session.copy.base), session.copy):
+            session.warning(warning)
 
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:

@@ -5,28 +5,34 @@ from __future__ import annotations
 from cib.tree.xml import Element, descendants, parent_of, parse_xml, to_canonical, to_line
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError
-from manage.cib_backend import Backend
+from manage.cib_backend import Backend, read_cib
 from manage.configuration.commit import Conflict, commit
 from manage.configuration.merge_documents import MergeConflict, merged
+from manage.configuration.sections import configuration_in
+from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import MASK, is_masked
 
 
-def revert_change(backend: Backend, before: bytes, after: bytes) -> None:
-    """Revert the change that turned the CIB `before` into `after`.
+def revert_change(backend: Backend, before: bytes, after: bytes) -> list[str]:
+    """Revert the change that turned the CIB `before` into `after`, and return warnings.
 
     Raises ActionError if a later change modified the same objects. Errors from `commit` are passed on to the caller.
     """
+    reverse, warnings = reversed_change(parse_xml(before), parse_xml(after), read_cib(backend))
     try:
-        commit(_reverse(before, after), backend)
+        commit(reverse, backend)
     except Conflict as error:
         text = f"cannot undo this change because a later change modified {', '.join(error.objects)}"
         raise ActionError(exit_codes.TRY_AGAIN, text) from None
+    return warnings if reverse.changed else ["Nothing is undone, because the cluster maintains the changed values."]
 
 
 def undo_conflicts(current: bytes, before: bytes, after: bytes) -> list[MergeConflict]:
     """Return the merge conflicts that prevent undoing a change, because later changes modified the same objects."""
-    return merged(_reverse(before, after), parse_xml(current))[1]
+    cib = parse_xml(current)
+    reverse, _ = reversed_change(parse_xml(before), parse_xml(after), cib)
+    return merged(reverse, cib)[1]
 
 
 def conflicting_names(clash: MergeConflict) -> list[str]:
@@ -54,8 +60,15 @@ def _parts(element: Element | None) -> dict[str, str]:
     }  # fmt: skip
 
 
-def _reverse(before: bytes, after: bytes) -> WorkingCopy:
-    return WorkingCopy.between(parse_xml(after), parse_xml(before))
+def reversed_change(before: Element, after: Element, current: Element) -> tuple[WorkingCopy, list[str]]:
+    """Return the edit that turns the CIB `after` back into `before`, and warnings about it.
+
+    Both sides receive the cluster and agent state of the `current` CIB, so the edit does not change that state.
+    """
+    source, target = WorkingCopy(after, with_status=False), WorkingCopy(before, with_status=False)
+    unrelated = keep_cluster_state(configuration_in(current), source)
+    warnings = [each for each in keep_cluster_state(configuration_in(current), target) if each not in unrelated]
+    return WorkingCopy.between(source.cib, target.cib), warnings
 
 
 def with_current_secrets(document: bytes, current: bytes) -> bytes:

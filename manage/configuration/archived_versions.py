@@ -13,6 +13,8 @@ from ipc import exit_codes
 from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.load_files import load_xml
+from manage.configuration.sections import configuration_in
+from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy
 
 
@@ -48,11 +50,15 @@ def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
     return found
 
 
-def load_version(copy: WorkingCopy, version: ArchivedCib) -> None:
-    """Load an archived configuration into a working copy, ready to be committed. Raises Failure."""
-    load_configuration_from(copy, Path(version.path).read_bytes(), version.path)
+def load_version(copy: WorkingCopy, version: ArchivedCib) -> list[str]:
+    """Load an archived configuration into a working copy, and return warnings. Raises Failure."""
+    return load_configuration_from(copy, Path(version.path).read_bytes(), version.path)
 
 
-def load_configuration_from(copy: WorkingCopy, data: bytes, name: str) -> None:
-    """Replace a working copy's configuration with the one in `data`. Raises Failure."""
+def load_configuration_from(copy: WorkingCopy, data: bytes, name: str) -> list[str]:
+    """Replace a working copy's configuration with the one in `data`, except for cluster and agent state.
+
+    Return warnings about that state. Raises Failure.
+    """
     load_xml(copy, data, name)
+    return keep_cluster_state(configuration_in(copy.base), copy)

@@ -1,4 +1,4 @@
-"""Carry the values that a file does not control from the current configuration into a new one."""
+"""Carry the values that a file or an earlier version does not control into the new configuration."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
-from cib.tree.xml import Element, clone, ids_in, tag_of
+from cib.tree.xml import Element, clone, ids_in, shell_of, tag_of
 from manage.actions.move_constraints import node_of
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.object_comparison import are_equivalent, significant_ids
@@ -51,6 +51,17 @@ class OperatorState(Struct, frozen=True):
         return f"{self.name}={self.value} of {'the cluster' if self.object == PROPERTIES[0] else self.object}"
 
 
+def keep_cluster_state(current: Element, new: WorkingCopy) -> list[str]:
+    """Give a restored configuration the values that the cluster and its agents maintain in the `current` one.
+
+    An outdated promotion score or DRBD constraint would let the cluster promote outdated data. Return warnings about
+    the values that were not restored or could not be kept.
+    """
+    values = UndeclaredValues(current, new)
+    values.keep_cluster_state()
+    return [*values.warnings, *(f"this change removes {state.text}" for state in values.lost)]
+
+
 class UndeclaredValues:
     """Preserves run-time values, such as standby or agent state, when a file replaces the configuration.
 
@@ -68,17 +79,39 @@ class UndeclaredValues:
         self.ignored: list[str] = []
         """The file's values that were ignored because the cluster maintains them."""
 
-    def keep_for_load(self) -> None:
-        """Preserve the values that the cluster maintains itself when `crm configure load` replaces the configuration.
+    @property
+    def warnings(self) -> list[str]:
+        """A message for each value in `ignored`."""
+        return [f"{text} is not restored, because the cluster maintains this value" for text in self.ignored]
 
-        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`.
+    def keep_cluster_state(self) -> None:
+        """Replace the new configuration's copies of cluster and agent state with the current state."""
+        self._update_outdated_values()
+        present = {(each.key, each.value) for each in owned_values(self._new.root)}
+        for each in self._values:
+            if each.owner is Owner.CLUSTER and (each.key, each.value) not in present:
+                self._keep_node(each.holder)
+                self._copy(each, each.holder)
+        self._keep_cluster_constraints()
+
+    def keep_for_load(self, *, is_update: bool) -> None:
+        """Preserve the values that the cluster maintains itself when `crm configure load` changes the configuration.
+
+        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`. An update is
+        an explicit edit, so it can also override the attributes of the cluster and its agents.
         """
+        if is_update:
+            self._keep_cluster_constraints()
+        else:
+            self.keep_cluster_state()
         for each, declared in [(each, self._declared(each.holder, each)) for each in self._values]:
             if each.owner in (Owner.CLUSTER, Owner.AUTOMATIC) and declared is None:
                 self._copy(each, each.holder)
+            elif each.owner is Owner.CLUSTER and declared != each.value and is_update:
+                self.lost.append(_state_of(each, each.holder, self._obscure))
             elif each.owner in (Owner.OPERATOR, Owner.SECRET) and declared != each.value and not each.is_applied:
                 self._report(self.lost, each)
-        self._keep_constraints(keeps_moves=False)
+        self._keep_moves(discard=True)
 
     def keep_for_apply(self, *, discard: bool) -> None:
         """Copy the current run-time values into the configuration that `crm configure apply` will write.
@@ -94,7 +127,35 @@ class UndeclaredValues:
                 if holder == each.holder or self._declared(holder, each) != each.value:
                     self._copy(each, holder)
                     self._report(self.kept, each, holder)
-        self._keep_constraints(keeps_moves=not discard)
+        self._keep_cluster_constraints()
+        self._keep_moves(discard=discard)
+
+    def _update_outdated_values(self) -> None:
+        """Update or remove the cluster's and agents' values that differ from the current ones.
+
+        A configuration without resources is new or was erased, so it accepts the values that it lacks.
+        """
+        current = {(each.key, each.value) for each in self._values}
+        of_cluster = {each.key: each for each in self._values if each.owner is Owner.CLUSTER}
+        has_resources, current_ids = self._old.find("resources/*") is not None, ids_in(self._old)
+        for each in list(owned_values(self._new.root)):
+            is_state = each.key in of_cluster or (each.owner is Owner.CLUSTER and has_resources)
+            if is_state and (each.key, each.value) not in current:
+                self.ignored.append(_state_of(each, each.holder, self._obscure).text)
+                if (newer := of_cluster.get(each.key)) and newer.pair.get("id") == each.pair.get("id"):
+                    self._document.set_attribute(each.pair, "value", newer.value)
+                    continue
+                self._document.remove(each.pair)
+                set_id = each.attribute_set.get("id")
+                if not len(each.attribute_set) and set_id not in current_ids and set_id not in self._significant:
+                    self._document.remove(each.attribute_set)
+
+    def _keep_node(self, holder: Holder) -> None:
+        """Add a current node that the new configuration lacks, unless another node has its ID there."""
+        if holder[0] == "node" and holder not in self._holders:
+            node, section = shell_of(holders_of(self._old)[holder]), section_for(self._document, "node")
+            if all(each.get("id") != node.get("id") for each in section):
+                self._holders[holder] = self._document.add(section, "node", dict(node.items()))
 
     def _prepare_declared(self, undeclared: set[tuple[tuple[Holder, str, str], str]]) -> None:
         """Prepare the file's configuration before the current run-time values are copied into it.
@@ -113,9 +174,8 @@ class UndeclaredValues:
                 self.ignored += [_state_of(each, each.holder, self._obscure).text] if is_new else []
             elif not has_fixed_id and each.plain_id:
                 self._document.set_attribute(each.pair, "id", each.applied_id if is_new else each.plain_id)
-        for constraint, owner in owned_constraints(self._new.root).items():
-            if owner is Owner.CLUSTER:
-                self._document.remove(constraint)
+        for constraint in _constraints(self._new.root, Owner.CLUSTER).values():
+            self._document.remove(constraint)
 
     def _destinations(self, value: OwnedValue, *, discard: bool) -> list[Holder]:
         """Return the resources, nodes or option sections of the new configuration to which a current value must be
@@ -200,25 +260,44 @@ class UndeclaredValues:
         pair_id = value.pair.get("id", "") if is_own else f"{set_id}-{value.name}"
         self._document.add(target, "nvpair", {**dict(value.pair.items()), "id": self._free_id(pair_id)})
 
-    def _keep_constraints(self, *, keeps_moves: bool) -> None:
-        declared = {each.get("id"): each for each in owned_constraints(self._new.root)}
-        for constraint, owner in owned_constraints(self._old).items():
-            name, resource = constraint.get("id", ""), constraint.get("rsc", "")
-            described = OperatorState("move", resource, name, node_of(constraint))
-            state = [described] if owner is Owner.OPERATOR else []
-            must_remain = owner is Owner.CLUSTER and resource in self._nesting
-            if must_remain and name in declared and not are_equivalent(constraint, declared[name], frozenset()):
-                self._document.remove(declared.pop(name))
-            if name in declared:
-                self.lost += state if node_of(declared[name]) != node_of(constraint) else []
-            elif must_remain or (keeps_moves and resource in self._nesting):
-                kept = clone(constraint)
-                kept.set("rsc", self._nesting.constraint_target(resource))
+    def _keep_cluster_constraints(self) -> None:
+        """Make the constraints of DRBD and of rolling restarts equal to the current ones.
+
+        A deleted resource that is restored keeps its earlier constraint, because no newer information exists.
+        """
+        current, declared = _constraints(self._old, Owner.CLUSTER), _constraints(self._new.root, Owner.CLUSTER)
+        for name, constraint in declared.items():
+            if name not in current and _counterpart(constraint.get("rsc", ""), self._nesting, self._old_nesting):
+                self.ignored.append(_constraint_state(constraint).text)
+                self._document.remove(constraint)
+        for name, constraint in current.items():
+            resource = _counterpart(constraint.get("rsc", ""), self._old_nesting, self._nesting)
+            if not resource:
+                self.lost += [] if name in declared else [_constraint_state(constraint)]
+                continue
+            kept = clone(constraint)
+            kept.set("rsc", resource)
+            if name not in declared:
                 self._document.insert(section_for(self._document, "rsc_location"), kept)
-                self.kept += state
-                self.lost += [replace(each, object=member) for each in state for member in self._departed(resource)]
+            elif not are_equivalent(kept, declared[name], frozenset()):
+                self._document.replace(declared[name], kept)
+            if resource != constraint.get("rsc"):
+                self._new.notices.append(f"the constraint {name} now applies to {resource}")
+
+    def _keep_moves(self, *, discard: bool) -> None:
+        declared = _constraints(self._new.root, Owner.OPERATOR)
+        for name, constraint in _constraints(self._old, Owner.OPERATOR).items():
+            state = _constraint_state(constraint)
+            if name in declared:
+                self.lost += [state] if node_of(declared[name]) != state.value else []
+            elif not discard and state.object in self._nesting:
+                kept = clone(constraint)
+                kept.set("rsc", self._nesting.constraint_target(state.object))
+                self._document.insert(section_for(self._document, "rsc_location"), kept)
+                self.kept.append(state)
+                self.lost += [replace(state, object=member) for member in self._departed(state.object)]
             else:
-                self.lost.append(described)
+                self.lost.append(state)
 
     def _report(self, states: list[OperatorState], value: OwnedValue, holder: Holder | None = None) -> None:
         if value.owner not in (Owner.CLUSTER, Owner.AUTOMATIC) and not value.is_neutral:
@@ -243,6 +322,20 @@ class UndeclaredValues:
     @cached_property
     def _old_nesting(self) -> Nesting:
         return Nesting.of(self._old)
+
+
+def _constraints(configuration: Element, owner: Owner) -> dict[str, Element]:
+    return {each.get("id", ""): each for each, found in owned_constraints(configuration).items() if found is owner}
+
+
+def _counterpart(resource: str, source: Nesting, target: Nesting) -> str:
+    """Return the name under which `target` has a resource of `source`, even if its clone was renamed, or ""."""
+    names = (resource, *source.primitives(resource))
+    return next((target.constraint_target(name) for name in names if name in target), "")
+
+
+def _constraint_state(constraint: Element) -> OperatorState:
+    return OperatorState("move", constraint.get("rsc", ""), constraint.get("id", ""), node_of(constraint))
 
 
 def _state_of(value: OwnedValue, holder: Holder, obscure: tuple[str, ...]) -> OperatorState:

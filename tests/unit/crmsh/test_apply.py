@@ -217,10 +217,11 @@ def test_apply_does_not_restore_a_drbd_fence_after_the_resynchronisation(site: S
     site.matches(DRBD + DRBD_FENCE.format("n1"))
 
 
-def test_renaming_a_clone_warns_about_its_drbd_fence(site: Site) -> None:
+def test_renaming_a_clone_keeps_its_drbd_fence(site: Site) -> None:
     site.changes(DRBD)
     site.crm(f"configure {DRBD_FENCE.format('n1')}")
     assert "the constraint drbd-fence-by-handler-r0-disks" in site.changes(DRBD.replace("disks", "mirror")).err
+    assert "location drbd-fence-by-handler-r0-disks mirror" in site.show()
 
 
 def test_a_remote_node_gets_no_vote(site: Site) -> None:
