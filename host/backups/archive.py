@@ -2,7 +2,7 @@
 
 | Member | Content |
 |---|---|
-| `backup.json` | the origin, and the mode, owner and digest of the other members |
+| `backup.json` | the origin, and the mode, owner and digest of the other members; also booth's files |
 | `cib.xml` | the cluster configuration |
 | `config/` | files from the configuration directory |
 | `state/` | files from the state directory |
@@ -24,6 +24,7 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta, Struct
 
+from host.backups.required_files import BOOTH
 from host.joining.messages import Interface
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
@@ -85,6 +86,10 @@ class _Entry(Struct, frozen=True):
     sha256: str
 
 
+class _InlineEntry(_Entry, frozen=True):
+    content: bytes
+
+
 class _Format(Struct, frozen=True):
     pacekeeper_backup: int
 
@@ -93,13 +98,29 @@ class _Contents(_Format, frozen=True):
     origin: BackupOrigin
     cib_sha256: str
     files: tuple[_Entry, ...]
+    booth: tuple[_InlineEntry, ...] = ()
+    """Earlier releases reject an archive that has booth's files as members, but ignore this field."""
+
+
+def is_booth_file(place: Place, name: str) -> bool:
+    """Return whether a saved file is directly in booth's configuration directory."""
+    path = PurePosixPath(name)
+    return place == "machine" and path.parent == BOOTH.relative_to("/") and path.name != ".." and "\0" not in name
 
 
 def to_bytes(backup: Backup) -> bytes:
     """Encode a backup. Raises Failure if it exceeds the limits that apply when it is read."""
-    entries = tuple(_Entry(f.place, f.name, f.mode, f.user, f.group, _digest(f.content)) for f in backup.files)
-    contents = msgspec.json.format(msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries)))
-    members = {_CONTENTS: contents, _CIB: backup.cib} | {f"{f.place}/{f.name}": f.content for f in backup.files}
+    files = [f for f in backup.files if not is_booth_file(f.place, f.name)]
+    entries = tuple(_Entry(f.place, f.name, f.mode, f.user, f.group, _digest(f.content)) for f in files)
+    booth = tuple(
+        _InlineEntry(f.place, f.name, f.mode, f.user, f.group, _digest(f.content), f.content)
+        for f in backup.files
+        if is_booth_file(f.place, f.name)
+    )
+    contents = msgspec.json.format(
+        msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries, booth))
+    )
+    members = {_CONTENTS: contents, _CIB: backup.cib} | {f"{f.place}/{f.name}": f.content for f in files}
     plain = io.BytesIO()
     with tarfile.open(fileobj=plain, mode="w") as tar:
         for name, content in members.items():
@@ -138,10 +159,11 @@ def from_bytes(data: bytes, source: str) -> Backup:
             raise _refused(source, f"is damaged: the checksum of {name!r} does not match")
         return members.pop(name)
 
+    members |= {f"{e.place}/{e.name}": e.content for e in contents.booth if is_booth_file(e.place, e.name)}
     cib = read_member(_CIB, contents.cib_sha256)
     files = tuple(
         SavedFile(e.place, e.name, read_member(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
-        for e in contents.files
+        for e in (*contents.files, *contents.booth)
     )
     if members:
         raise _refused(source, f"is damaged: it contains the unlisted file {next(iter(members))!r}")

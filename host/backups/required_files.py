@@ -25,6 +25,7 @@ _UNITS = PurePosixPath("/etc/systemd/system")
 _DROP_INS = (_UNITS / "heartbeat.service.d", _UNITS / "resource-agents-deps.target.d", _UNITS / "sbd.service.d")
 PLACED = (_UNITS / "heartbeat.service.d/pacemaker.conf", _UNITS / ON_COROSYNC)
 """Drop-ins that are installed only once the machine is a node. Restoring them earlier would start Pacemaker."""
+BOOTH = PurePosixPath("/etc/booth")
 _FILES_OF_DEVICES = ("identity_file", "password_script", "passwd_script")
 """The common fence agent parameters that name a file."""
 _KEEPALIVED = PurePosixPath("/etc/keepalived")
@@ -82,11 +83,13 @@ def _values(document: Document, agent: str, parameter: str) -> list[str]:
 
 
 def directories(document: Document) -> list[PurePosixPath]:
-    """Return the directories that hold supporting files: OCF provider directories and systemd drop-ins."""
+    """Return the directories that hold supporting files: OCF providers, systemd drop-ins and booth's files."""
     found = [*_DROP_INS]
     for resource in resources(document):
         if resource.standard == "ocf":
             found.append(PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}"))
+            if resource.type == "booth-site":
+                found.append(BOOTH)
         elif resource.standard != "stonith":
             found += [_UNITS / f"{unit}.d" for unit in _units(resource.type)]
     return _plain(found)

@@ -11,7 +11,7 @@ from pathlib import Path
 from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.messages import Engine
 from heartbeat.systemd_unit import SYSTEMD
-from host.backups.archive import BackupOrigin, SavedFile
+from host.backups.archive import BackupOrigin, SavedFile, is_booth_file
 from host.corosync import service_control
 from host.joining import node_service_control
 from host.joining.config_file_transfer import JoinFiles, belongs_to_one_cluster
@@ -55,6 +55,7 @@ def restore(
                 of_cluster.append(File(file.place, file.name, file.content, file.mode))
             elif aside := _put(file, tops[file.place] / file.name, undo):
                 tell(f"replaced {tops[file.place] / file.name}; the previous file is saved as {aside}")
+        _mask_booth_units(files, root, undo)
         undo.callback(roll_back_join, entrance)
         entrance.put(of_cluster)
         if recorded_engine(directories.state) != engine:
@@ -73,6 +74,17 @@ def restore(
         if engine == "corosync":
             service_control.sync_qdevice()
         undo.pop_all()
+
+
+def _mask_booth_units(files: Sequence[SavedFile], root: Path, undo: ExitStack) -> None:
+    """Prevent Debian from starting booth at boot for each restored configuration. Only the cluster may start it."""
+    for file in files:
+        if is_booth_file(file.place, file.name) and file.name.endswith(".conf"):
+            link = root / f"etc/systemd/system/booth@{Path(file.name).stem}.service"
+            if not os.path.lexists(link):
+                link.parent.mkdir(parents=True, exist_ok=True)
+                link.symlink_to(os.devnull)
+                undo.callback(link.unlink)
 
 
 def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:

@@ -436,3 +436,33 @@ def test_scripts_imported_from_keepalived_are_restored(old: Path) -> None:
     saved = replace(creation.create_backup(copy.document, directories(old), old), origin=SMALL.origin)
     back = {file.name for file in plan_restore(saved, machine(), {}, "file").files if file.place == "machine"}
     assert back - ON_THE_MACHINE.keys() == needed.keys() >= {"etc/sudoers.d/notify-web_1"}
+
+
+def test_a_geo_site_is_restored_with_booth(old: Path, tmp_path: Path, no_systemd) -> None:
+    (old / "etc/booth").mkdir()
+    for name in ("booth.conf", "authkey"):
+        (old / "etc/booth" / name).write_text(name)
+        (old / "etc/booth" / name).chmod(0o600)
+    copy = WorkingCopy.from_bytes(CIB)
+    before = creation.create_backup(copy.document, directories(old), old)
+    assert not any("booth" in file.name for file in before.files)
+    copy.enter("primitive booth ocf:pacemaker:booth-site")
+    data = to_bytes(creation.create_backup(copy.document, directories(old), old))
+    with tarfile.open(fileobj=io.BytesIO(data)) as tar:
+        assert not any("booth" in name for name in tar.getnames()), "earlier releases reject such members"
+
+    new = tmp_path / "new"
+    node = plan_restore(replace(from_bytes(data, "file"), origin=SMALL.origin), machine(), {}, "file")
+    restoring.restore(node.files, SMALL.origin, directories(new), print, new)
+    assert files_of(new / "etc/booth") == files_of(old / "etc/booth")
+    assert (new / "etc/booth/authkey").stat().st_mode & 0o777 == 0o600
+    assert (new / "etc/systemd/system/booth@booth.service").readlink() == Path("/dev/null")
+
+
+@pytest.mark.parametrize("name", ["etc/booth/../passwd", "etc/booth/..", "/etc/booth/authkey"])
+def test_booth_entries_cannot_name_other_files(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(archive, "is_booth_file", lambda *_: True)
+        data = to_bytes(replace(SMALL, files=(SavedFile("machine", name, b"-", 0o600),)))
+    with pytest.raises(Failure, match="is damaged"):
+        from_bytes(data, "file")
