@@ -44,7 +44,7 @@ def _crm_reference() -> Iterator[str]:
         "syntax, `[ ]` marks optional arguments, `{a|b}` marks alternatives, and `…` marks repetition."
     )
     yield from ("## Global options", _fenced(program_help("crm")[1]))
-    yield "You can also put `--dry-run`, `-w`, `-y` and `--ignore-warnings` after a command that changes the cluster."
+    yield "You can also put `--dry-run`, `-w`, `-y` and `--ignore-warnings` after most commands that make changes."
     yield from ("## Help and navigation", _fenced(SHELL_HELP))
     for level in sorted(levels_below(ROOT), key=level_path):
         prefix = " ".join(["crm", *level_path(level)])

@@ -35,6 +35,13 @@ _ON_MACHINES = {
 """The commands of each level that change files, control services or run agents."""
 _WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount restart", "script": "json"}
 """Commands that may write to the CIB although `Command.changes` is not set."""
+_WITHOUT_DRY_RUN = {"cluster": "fence-test", "node": "clearstate fence", "resource": "cleanup refresh restart"}
+"""Commands whose requests to the controller cannot be simulated on a copy of the CIB."""
+
+
+def lacks_dry_run(level: str, command: Command) -> bool:
+    """Return whether a command rejects --dry-run because it acts directly on the cluster."""
+    return command.name in _WITHOUT_DRY_RUN.get(level, "").split()
 
 
 def has_side_effects(level: str, command: Command) -> bool:
@@ -55,7 +62,7 @@ def runs_on_copy(level: str, command: Command, arguments: list[str]) -> bool:
 
 def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
     """Raise Failure if a command would change real machines during a dry run or with a copy of the CIB."""
-    if session.dry_run and (level, command.name) == ("resource", "restart"):
+    if session.dry_run and lacks_dry_run(level, command):
         raise trials.unsupported()
     if command.name not in _ON_MACHINES.get(level, "").split() or _is_read_only(level, command.name, arguments):
         return

@@ -11,6 +11,7 @@ from crmsh.help.ha_cf_directives import directive_index, directive_page
 from crmsh.help.options import option_names, option_page, option_summaries
 from crmsh.help.search import SearchEntry, result_list, search
 from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, level_below
+from crmsh.levels.dry_run import lacks_dry_run
 from crmsh.levels.root import LEVEL as ROOT
 from heartbeat.config.ha_cf_reference import DIRECTIVES, IGNORED_SECTION
 from manage.common.crm_syntax_errors import did_you_mean
@@ -29,6 +30,10 @@ Available at every level:
 CHANGE_OPTIONS_HELP = (
     "After the arguments, you can add --dry-run (preview only), -w (wait for the\n"
     "cluster), -y (do not ask for confirmation) or --ignore-warnings."
+)
+_ACTION_OPTIONS_HELP = (
+    "After the arguments, you can add -w (wait for the cluster), -y (do not ask for\n"
+    "confirmation) or --ignore-warnings."
 )
 _RESULTS_MAX, _RELATED_MAX = 8, 4
 _GENERATED_PAGES = ("crm-reference", "ha-cf", "options")
@@ -95,7 +100,7 @@ def command_help(level: Level, command: Command) -> str:
         lines.append(f"Aliases: {', '.join(command.aliases)}")
     lines += ["", command_description(level, command)]
     if command.changes:
-        lines += ["", CHANGE_OPTIONS_HELP]
+        lines += ["", _ACTION_OPTIONS_HELP if lacks_dry_run(level.name, command) else CHANGE_OPTIONS_HELP]
     return "\n".join([*lines, "", f"Example: {command_example(level, command)}"])
 
 

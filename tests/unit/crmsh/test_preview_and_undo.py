@@ -52,8 +52,15 @@ def test_dry_run_shows_changes_without_applying_them(
     assert cib.read_text() == TWO_NODES
 
 
-def test_dry_run_rejects_cluster_actions(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["resource", "cleanup", "vip", "--dry-run"]) == 1
+@pytest.mark.parametrize(
+    "line",
+    ["resource cleanup vip", "resource refresh", "node fence beta", "node clearstate beta", "cluster fence-test"],
+)
+def test_dry_run_rejects_cluster_actions(cib: Path, capsys: pytest.CaptureFixture[str], line: str) -> None:
+    page = run(cib, f"{line} --help").out
+    assert "--ignore-warnings" in page
+    assert "--dry-run" not in page
+    assert main([*line.split(), "--dry-run"]) == 1
     assert "--dry-run shows configuration changes only" in capsys.readouterr().err
 
 
