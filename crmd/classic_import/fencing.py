@@ -140,5 +140,5 @@ def _device(directive: str, kind: str, words: list[str], only_from: str) -> Foun
 
 
 def only_on(device: PlannedPrimitive, node: str) -> OnlyOn:
-    """Return the constraint that restricts a fence device to one node."""
+    """Return the constraint that restricts the monitoring of a fence device to one node."""
     return OnlyOn(f"{device.id}_only_from_{re.sub(r'[^A-Za-z0-9]+', '_', node)}", device.id, node)

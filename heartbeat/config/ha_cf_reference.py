@@ -233,7 +233,8 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         _FENCING,
         "stonith_host",
         "none",
-        "Defines a fence device that the node HOST can access; '*' means all nodes. TYPE is a classic STONITH "
+        "Defines a fence device that the node HOST monitors; '*' means any node. HOST does not restrict fencing: "
+        "the other nodes can also try to use the device. TYPE is a classic STONITH "
         "plugin, or a fence agent with parameters of the form NAME=VALUE. The device is imported into the CIB when "
         "the cluster first starts. If the parameters include a password, run 'chmod 600 /etc/ha.d/ha.cf'.",
     ),
