@@ -133,6 +133,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """The last status message sent."""
         self._turn_ends_with = 0
         """The sequence number of the status message whose delivery ends the current round, or 0."""
+        self._next_round_from = 0
+        """The earliest time at which a peer's status message may start this node's next round."""
         self._answered_at = Milliseconds(0)
         """The time at which this node last received one of its own messages, or joined the group."""
         self._unanswered_turns = 0
@@ -400,7 +402,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case Unheard():
                 return []
             case Standing():
-                return self._on_status_message(sender, message)
+                return self._on_status_message(sender, message, now)
             case Goodbye(incarnation) if incarnation == self._me:
                 return [LeaveGroup(), *self._end(0, "this node left the cluster")]
             case Goodbye(incarnation):
@@ -415,7 +417,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                     return []
                 return self._route_delivery_effects(self._delivery.carried(speaker, message, self._views.proposed, now))
 
-    def _on_status_message(self, sender: Process, standing: Standing) -> list[CorosyncEffect]:
+    def _on_status_message(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
         self._views.record_status(sender, standing)
         if standing.sender != self._me:
             self._peers_changed = True
@@ -423,7 +425,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             promised = self._peer_promises.given
             self._peer_promises.record_heartbeat(standing, self.view)
             self._owes_answer |= self._peer_promises.given != promised
-            return []
+            return self._start_round(now) if self._may_start_round_early(standing, now) else []
         self._returned = standing.sequence
         if not 0 < self._turn_ends_with <= standing.sequence:
             return []
@@ -451,6 +453,28 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _stall_ms(self) -> int:
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
+    def _may_start_round_early(self, peer: Standing, now: Milliseconds) -> bool:
+        """Return whether to send the next periodic status message now, directly after a peer's.
+
+        Corosync circulates its token 30 times after the last message, so messages that are sent together cost little
+        more than one. With a watchdog, rounds are not aligned, because an acknowledgement could then be a whole round
+        late every time. That would leave the surviving nodes less time to form a new ring before they reset.
+        """
+        if now < self._next_round_from or self._turn_ends_with or self._promise.possible or peer.answers:
+            return False
+        return self._lifecycle is Lifecycle.LIVING and self._views.is_settled and self._views.number_due() is None
+
+    def _limit_early_rounds(self, now: Milliseconds) -> None:
+        """Record that a round has started, and calculate how early the next one may start.
+
+        Rounds measure a peer's silence, so they must not run much faster than their timer. An early start uses up an
+        allowance of half an interval, which is restored over `SILENT_TURNS` rounds.
+        """
+        interval_ms = self._timeouts.keepalive_ms
+        allowance_ms = interval_ms // 2
+        restored_ms = allowance_ms // SILENT_TURNS
+        self._next_round_from = max(self._next_round_from, now - allowance_ms) + interval_ms - restored_ms
+
     def _start_round(self, now: Milliseconds) -> list[CorosyncEffect]:
         """Start the next periodic round of status messages, unless the previous round is unfinished.
 
@@ -463,6 +487,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if not self._turn_ends_with and self._views.ring is not None:
             said = self._next_status_message(now)
             self._turn_ends_with = said.sequence
+            self._limit_early_rounds(now)
             effects.append(Multicast(said))
         return effects
 
