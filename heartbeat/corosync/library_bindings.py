@@ -138,7 +138,7 @@ class _Handle:
         return has_come
 
     def _call(self, function: str, *arguments: object) -> int:
-        return int(self._library[f"{self.PREFIX}_{function}"](*arguments))
+        return int(getattr(self._library, f"{self.PREFIX}_{function}")(*arguments))
 
     def _try(self, function: str, *arguments: object) -> bool:
         code = self._call(function, self._handle, *arguments)
