@@ -24,7 +24,7 @@ from ipc.version import VERSION
 if TYPE_CHECKING:
     from ocf.lib import netlink
 else:
-    netlink = on_demand("ocf.lib.netlink")
+    netlink = on_demand("ocf.lib.netlink", preload=False)
 
 _ADDRESS, _MASK, _MTU, _FLAGS = 0x8915, 0x891B, 0x8921, 0x8913
 """SIOCGIFADDR, SIOCGIFNETMASK, SIOCGIFMTU, SIOCGIFFLAGS. Source: netdevice(7)."""
