@@ -72,7 +72,7 @@ from cib.replication.write_sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TI
 from ipc import exit_codes
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
-from ipc.timers import SetTimer, TimerFired
+from ipc.timers import ResendDelay, SetTimer, TimerFired
 
 __all__ = ["Effect", "Event", "Replica", "ReplicaSettings", "StoreEffect", "StoreEvent"]
 
@@ -123,6 +123,7 @@ class Replica:
         Set `kept` if both are already on this node's disk.
         """
         self._settings = settings
+        self._need_delay = ResendDelay(settings.resend_ms)
         parts = ConfigurationParts(document)
         # Fill the caches now, so that a large configuration does not delay the first event.
         parts.digest()
@@ -263,7 +264,7 @@ class Replica:
         messages now.
         """
         early, self._early = self._early, []
-        effects: list[Effect] = [SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+        effects: list[Effect] = [SetTimer(NEED_TIMER, self._need_delay.first(now))]
         for sender, message in early:
             effects += self._message(sender, message, now)
         if len(early) >= EARLY_MAX and not self._in_step:
@@ -322,7 +323,7 @@ class Replica:
         same = message.point.version == self._holding.version and message.digest == self.document.digest()
         if not same or message.point.digest != self._holding.point.digest:
             self._in_step = False
-            return [*self._request_snapshot(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+            return [*self._request_snapshot(), SetTimer(NEED_TIMER, self._need_delay.first(now))]
         return self._become_synchronised(message.point, now)
 
     def _become_synchronised(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
@@ -373,7 +374,7 @@ class Replica:
         """
         self._in_step = False
         effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not apply: {error.text}"))
-        return [*effects, *self._request_snapshot(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+        return [*effects, *self._request_snapshot(), SetTimer(NEED_TIMER, self._need_delay.first(now))]
 
     def _request_snapshot(self) -> list[Effect]:
         return [SendTo((self._role.dc,), Need(self._stamp, self._holding.version))]
@@ -462,7 +463,7 @@ class Replica:
     def _unreadable(self, bringer: Snapshot | Adopt, problem: str, now: Milliseconds) -> list[Effect]:
         if isinstance(bringer, Snapshot):
             note = Note("error", "cib.snapshot.unreadable", f"cannot parse the CIB received from the DC: {problem}")
-            return [note, SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+            return [note, SetTimer(NEED_TIMER, self._need_delay.first(now))]
         note = Note(
             "error", "cib.adopt.unreadable", f"cannot parse the newest CIB, received from another node: {problem}"
         )
@@ -529,7 +530,7 @@ class Replica:
             if self._in_step or self._role.role != "member":
                 return []
             needed = self._request_snapshot() if self._reading is None else []
-            return [*needed, SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
+            return [*needed, SetTimer(NEED_TIMER, self._need_delay.next(now))]
         if name == RESEND_TIMER:
             return self._resend(now)
         if name == DEADLINE_TIMER:

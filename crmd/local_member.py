@@ -495,7 +495,7 @@ class LocalMember:
             case TimerOwner.ELECTION:
                 self.election.expired(now)
             case TimerOwner.RECORDER:
-                self.node.recorder.expired(now)
+                self.node.recorder.expired(now, has_dc=self.follower.serving)
             case TimerOwner.REMOTE if timer == LINK_BEAT_TIMER:
                 self.connections.beat(now)
             case TimerOwner.REMOTE:

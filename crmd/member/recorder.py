@@ -17,6 +17,7 @@ from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import ResultKey, Results, result_key
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
+from ipc.timers import ResendDelay
 from lrmd.messages import Acknowledge, Finished
 
 RESEND_TIMER = Timer(TimerOwner.RECORDER, "resend")
@@ -30,7 +31,7 @@ class Recorder:
 
     def __init__(self, outbox: Outbox[Never], resend_ms: int) -> None:
         self._outbox = outbox
-        self._resend_ms = resend_ms
+        self._delay = ResendDelay(resend_ms)
         self._open: dict[ResultKey, Finished] = {}
 
     def unrecorded(self) -> tuple[Finished, ...]:
@@ -40,11 +41,11 @@ class Recorder:
     def keep(self, result: Finished, now: Milliseconds) -> None:
         """Store a new or repeated result and send it to the DC."""
         self._open[result_key(result)] = result
-        self._send((result,), now)
+        self._send((result,), self._delay.first(now))
 
-    def _send(self, results: tuple[Finished, ...], now: Milliseconds) -> None:
+    def _send(self, results: tuple[Finished, ...], resend_at: Milliseconds) -> None:
         self._outbox.put(TellDc(Results(results)))
-        self._outbox.timer(RESEND_TIMER, now + self._resend_ms)
+        self._outbox.timer(RESEND_TIMER, resend_at)
 
     def recorded(self, keys: Iterable[ResultKey]) -> None:
         """Discard the operation results that the DC has recorded, and tell lrmd that it need not keep them either."""
@@ -56,7 +57,10 @@ class Recorder:
         if closed and not self._open:
             self._outbox.cancel(RESEND_TIMER)
 
-    def expired(self, now: Milliseconds) -> None:
-        """Resend to the DC all operation results that it has not acknowledged."""
+    def expired(self, now: Milliseconds, *, has_dc: bool) -> None:
+        """Resend to the DC all operation results that it has not acknowledged.
+
+        The delay does not grow without a DC, because a result that arrives during a join must follow soon after it.
+        """
         if self._open:
-            self._send(self.unrecorded(), now)
+            self._send(self.unrecorded(), self._delay.next(now) if has_dc else self._delay.first(now))

@@ -5,6 +5,7 @@ from collections import deque
 import pytest
 
 from cib.property_requests import add_node
+from cib.replica import NEED_TIMER
 from cib.replication.acknowledgement import vote_change_problem
 from cib.replication.events import ClientWrite, RoleChanged
 from cib.replication.write_sequencer import COMMIT_TIMER, GATHER_TIMER
@@ -632,3 +633,13 @@ def test_votes_change_one_node_at_a_time() -> None:
         "only one voting node can be added or removed at a time, but this change affects b, c. "
         "Add or remove the nodes in separate steps"
     )
+
+
+def test_snapshot_requests_back_off_while_the_dc_is_slow_to_reply() -> None:
+    cluster = Cluster("n1", "n2")
+    cluster.form("n1", "n2")
+    member = cluster["n2"].replica
+
+    timers = [member.handle(TimerFired(NEED_TIMER), Milliseconds(0))[-1] for _ in range(5)]
+
+    assert timers == [SetTimer(NEED_TIMER, seconds * 1000) for seconds in (4, 8, 16, 32, 32)]

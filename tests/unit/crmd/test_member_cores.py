@@ -51,12 +51,12 @@ class TestRecorder:
         result = finished(4)
         self.recorder.keep(result, T0)
         assert take(self.outbox)[0] == TellDc(Results((result,)))
-        self.recorder.expired(Milliseconds(2000))
+        self.recorder.expired(Milliseconds(2000), has_dc=True)
         assert take(self.outbox)[0] == TellDc(Results((result,)))
 
         self.recorder.recorded((result_key(result),))
         assert take(self.outbox) == [ToExecutor(Acknowledge(4)), RESEND_TIMER.off()]
-        self.recorder.expired(Milliseconds(4000))
+        self.recorder.expired(Milliseconds(4000), has_dc=True)
         assert take(self.outbox) == []
 
     def test_a_recurring_operation_is_acknowledged_only_when_its_newest_result_is_written(self) -> None:
@@ -69,6 +69,17 @@ class TestRecorder:
         assert take(self.outbox) == []
         self.recorder.recorded((result_key(good),))
         assert take(self.outbox)[0] == ToExecutor(Acknowledge(4))
+
+    def test_resending_backs_off_only_while_a_dc_is_slow_to_reply(self) -> None:
+        def delay(*, has_dc):
+            self.recorder.expired(T0, has_dc=has_dc)
+            return (take(self.outbox)[-1].at - T0) // 1000
+
+        self.recorder.keep(finished(4), T0)
+        assert [delay(has_dc=True) for _ in range(5)] == [4, 8, 16, 32, 32]
+        self.recorder.keep(finished(5), T0)
+        assert take(self.outbox)[-1] == RESEND_TIMER.at(T0 + 2000)
+        assert [delay(has_dc=False) for _ in range(2)] == [2, 2]
 
     def test_results_are_sent_in_arrival_order(self) -> None:
         for call_id in (3, 1, 2):
