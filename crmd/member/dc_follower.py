@@ -130,6 +130,7 @@ class Follower:
         self._dc_heard_at = Milliseconds(0)
         self._clocks_apart = False
         self._seen_otherwise = 0
+        self._clock_compared_at = Milliseconds(0)
 
     @property
     def term(self) -> Term:
@@ -359,16 +360,18 @@ class Follower:
         self.status = status
         self.restart_silence_timer(now)
         if status.wall:
-            self._compare_clocks(self._cib.wall - status.wall)
+            self._compare_clocks(self._cib.wall - status.wall, now)
         return True
 
-    def _compare_clocks(self, ahead_s: int) -> None:
+    def _compare_clocks(self, ahead_s: int, now: Milliseconds) -> None:
         """Log a warning if this node's clock differs too much from the DC's.
 
         The DC would then miscalculate the age of resource failures that this node has timestamped.
         """
         apart = abs(ahead_s) > CLOCKS_APART_S
-        # A single message may simply have been delayed.
+        is_queued, self._clock_compared_at = now - self._clock_compared_at < self._beat_ms // 2, now
+        if is_queued:
+            self._seen_otherwise = 0  # Messages that arrive together were delayed, and their times are outdated.
         self._seen_otherwise = self._seen_otherwise + 1 if apart != self._clocks_apart else 0
         if self._seen_otherwise < CLOCK_SAMPLES:
             return
