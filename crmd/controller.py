@@ -242,7 +242,7 @@ class Controller:
             advice=texts,
             topics=topics,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
-            all_know=tuple(filter(self._all_support, ABILITIES)),
+            all_know=self._shared_abilities(),
             node_ids=membership.settings.node_ids,
         )
 
@@ -266,10 +266,14 @@ class Controller:
         )
 
     def _all_support(self, ability: str) -> bool:
+        return ability in self._shared_abilities()
+
+    def _shared_abilities(self) -> tuple[str, ...]:
         if self._dc is not None:
-            return self._dc.coordinator.join.all_support(ability)
+            return self._dc.coordinator.join.shared_abilities()
         follower = self._member.follower
-        return follower.serving and follower.status is not None and ability in follower.status.all_know
+        reported = follower.status.all_know if follower.serving and follower.status is not None else ()
+        return tuple(ability for ability in ABILITIES if ability in reported)
 
     def _is_recorded(self) -> bool:
         return self.is_dc or self._member.follower.is_recorded

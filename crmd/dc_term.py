@@ -21,6 +21,7 @@ from crmd.dc.coordinator import (
     BURST_TIMER,
     FETCH_TIMER,
     HOLD_TIMER,
+    PENDING_TIMER,
     RECHECK_TIMER,
     RETRY_TIMER,
     Coordinator,
@@ -404,6 +405,8 @@ class DcTerm:
         kind = timer.of()
         if kind == BEAT_TIMER:
             dc.beat(state, advice(), now)
+        elif kind == PENDING_TIMER:
+            dc.record_pending(state, now)
         elif kind == RECHECK_TIMER:
             dc.execution.abort("the cluster recheck timer expired", now)
         elif kind == JOIN_TIMER:

@@ -28,7 +28,7 @@ def cluster_notices(
 
     if waiting:
         add("controller-awaited", f"Waiting for the controller of {', '.join(waiting)} to respond.")
-    without_vote = [name for name in members if name not in voters] if voters else []
+    without_vote = sorted(set(members).difference(voters)) if voters else []
     if without_vote:
         add(
             "no-vote",

@@ -48,7 +48,6 @@ from crmd.dc.withheld_action_retry import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
-    ABILITIES,
     CibHere,
     DcStatus,
     FetchCib,
@@ -69,6 +68,7 @@ from ipc.time_units import Milliseconds
 from pengine.graph import Busy, Graph
 
 BEAT_TIMER = Timer(TimerOwner.DC, "beat")
+PENDING_TIMER = Timer(TimerOwner.DC, "pending")
 RECHECK_TIMER = Timer(TimerOwner.DC, "recheck")
 HOLD_TIMER = Timer(TimerOwner.DC, "hold")
 BURST_TIMER = Timer(TimerOwner.DC, "burst")
@@ -776,12 +776,18 @@ class Coordinator:
         self._outbox.timer(BEAT_TIMER, now + self._settings.beat_ms)
 
     def beat(self, state: State, advice: Notices, now: Milliseconds) -> None:
-        """Broadcast the DC's periodic status message.
+        """Broadcast the DC's periodic status message, and queue the check for long-running operations.
 
-        Also write a "pending" entry to the CIB history for each long-running operation.
+        The check waits behind the queued events, which may include the results. The next beat replaces a check that is
+        still waiting, so a DC with a backlog spends no time on it.
         """
         self._outbox.send("", self._status(state, advice, self._cib.wall))
         self._beat(now)
+        if self.execution.busy:
+            self._outbox.timer(PENDING_TIMER, now)
+
+    def record_pending(self, state: State, now: Milliseconds) -> None:
+        """Write a "pending" entry to the CIB history for each long-running operation."""
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE) and (
             requests := pending_updates(self._cib, self.execution.under_way(), now)
         ):
@@ -795,7 +801,7 @@ class Coordinator:
             self._outbox.send("", status)
 
     def _status(self, state: State, advice: Notices, wall: int) -> DcStatus:
-        shared = tuple(ability for ability in ABILITIES if self.join.all_support(ability))
+        shared = self.join.shared_abilities()
         return DcStatus(self.term, state.value, self.idle(state), tuple(advice), wall, shared, tuple(advice.values()))
 
     def idle(self, state: State) -> bool:

@@ -18,7 +18,7 @@ from typing import Never
 from msgspec.structs import replace
 
 from crmd.outbox import Outbox
-from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term, result_key
+from crmd.peer_messages import ABILITIES, NO_TERM, JoinRequest, Offer, Term, result_key
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Member, PeerState
 from ipc.time_units import Milliseconds
@@ -46,6 +46,7 @@ class JoinPhase(Enum):
 
 
 _EVER, _NEVER = Milliseconds(0), Milliseconds(2**62)
+_AWAITED = (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT)
 _AWAITED_FIRST = (JoinPhase.OFFERED, JoinPhase.ABSENT)
 
 
@@ -239,7 +240,7 @@ class Join:
         """
         accepted, quiet_at = self._accepted_by_most, Milliseconds(self._answered_at + self._join_bound_ms // 2)
         for name, entry in self._members.items():
-            if entry.phase not in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) or entry.deadline > now:
+            if entry.phase not in _AWAITED or entry.deadline > now:
                 continue
             if entry.phase is not JoinPhase.ABSENT and now < quiet_at <= entry.since + UNFENCED_BOUND_MS:
                 entry.deadline = quiet_at  # Replies are still arriving, and this member's may be queued.
@@ -287,7 +288,14 @@ class Join:
 
     def all_support(self, ability: str) -> bool:
         """Return whether every member has reported that it supports a capability."""
-        return all(entry.request is not None and ability in entry.request.knows for entry in self._members.values())
+        return ability in self.shared_abilities()
+
+    def shared_abilities(self) -> tuple[str, ...]:
+        """Return the capabilities that every member has reported."""
+        shared: tuple[str, ...] = ABILITIES
+        for known in {entry.request.knows if entry.request else () for entry in self._members.values()}:
+            shared = tuple(ability for ability in shared if ability in known)
+        return shared
 
     def some_lack(self, ability: str) -> bool:
         """Return whether any member is known to lack a capability."""
@@ -319,17 +327,11 @@ class Join:
 
     def waiting(self) -> tuple[str, ...]:
         """Return the members that the join is waiting for."""
-        return tuple(
-            name
-            for name, entry in self._members.items()
-            if entry.phase in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT)
-        )
+        return tuple(name for name, entry in self._members.items() if entry.phase in _AWAITED)
 
     def _set_timer(self) -> None:
         deadlines = [
-            entry.deadline
-            for entry in self._members.values()
-            if entry.phase in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) and entry.deadline != _NEVER
+            entry.deadline for entry in self._members.values() if entry.phase in _AWAITED and entry.deadline != _NEVER
         ]
         if deadlines:
             self._outbox.timer(JOIN_TIMER, min(deadlines))

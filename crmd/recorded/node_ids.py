@@ -21,6 +21,8 @@ class NodeNumbers:
     def __init__(self) -> None:
         self._highest = 0
         self._given: dict[str, str] = {}
+        self._found: dict[str, str] = {}
+        """The result of the last search for each node's ID, which is quicker to verify than to repeat."""
         self.corosync_ids: Mapping[str, int] = {}
         """The node IDs in Corosync's node list."""
 
@@ -49,8 +51,12 @@ class NodeNumbers:
 
     def id_of(self, document: Document, name: str) -> str:
         """Return a node's ID, or its name if it has no ID."""
-        known = known_node_id(document, name)
+        known, nodes = self._found.get(name), document.section("nodes")
+        node = document.child(nodes, "node", known) if known and nodes is not None else None
+        if node is None or node.get("uname") != name:
+            known = known_node_id(document, name)
         if known is not None:
+            self._found[name] = known
             self._given.pop(name, None)
             return known
         return self._given.get(name) or self._from_ring(document, name) or name

@@ -7,7 +7,15 @@ from __future__ import annotations
 
 from cib.values.regex_matcher import posix_pattern
 from cib.values.regex_parser import PatternError
-from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, differs_between_resources, expand_submatches, passes
+from cib.values.rules import (
+    Condition,
+    NodeCondition,
+    Rule,
+    RuleContext,
+    differs_between_resources,
+    expand_submatches,
+    passes,
+)
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
 from ipc.text.integer_parsing import is_number
 from pengine.constants import (
