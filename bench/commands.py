@@ -105,7 +105,7 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
     for key, make, directory in contestants:
         with resting(make) as lab:
             environment = lab[NODES[0]].environment()
-            carriers = _tool_servers(lab[NODES[0]]) if make is Ours else []
+            carriers = [start_tool_server(lab[NODES[0]])] if make is Ours else []
             for command in ON_A_NODE:
                 whole = [f"{directory}/{command[0]}", *command[1:]]
                 before = sum(map(_processor_s, carriers))
@@ -117,13 +117,14 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
         rows.append(row(f"{_label(command[0], command[1:])}, on a node", ours, theirs))
 
 
-def _tool_servers(node: Node) -> list[int]:
-    """Wait for the node's tool server and return its pid in a list. Raises LabError."""
+def start_tool_server(node: Node) -> int:
+    """Make a node start its tool server, and return the server's pid once it has workers. Raises LabError."""
+    node.run([str(COMMANDS / "crm_node"), "--name"])
     end = time.monotonic() + TOOL_SERVER_START_S
     while time.monotonic() < end:
-        found = [pid for pid, command in node.processes() if "crmsh.warm" in command]
-        if found and Path(f"/proc/{found[0]}/root/run/pacekeeper/tools.socket").exists():
-            return [min(found)]
+        for pid, command in node.processes():
+            if "crmsh.warm" in command and _children(pid):
+                return pid
         time.sleep(0.1)
     raise LabError("the tool server is not running; check that Pacekeeper was installed with a C compiler")
 

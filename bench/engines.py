@@ -15,6 +15,7 @@ from collections.abc import Callable
 import msgspec
 
 from bench import failover, memory
+from bench.commands import start_tool_server
 from bench.failover import NODES, Contestant, Move
 from bench.pacekeeper_cluster import Ours, OursOnCorosync
 from bench.pacemaker_cluster import TOOLS, Peer, missing, versions
@@ -95,6 +96,8 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
         start_ms = boottime_ms() - begun
         print_line(f"  started in {start_ms} ms")
         node = lab[failover.active_node(lab)]
+        if isinstance(cluster, Ours):
+            start_tool_server(node)
         held, percent = memory.measure_node(node, "idle", seconds)
         write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
         print_line(f"  a write: {write_ms:.1f} ms")

@@ -94,7 +94,7 @@ class RemoteDaemon:
         self._relay = ToolRelay()
         self._inspector = Inspector()
         self._inspections: dict[int, asyncio.Task[None]] = {}
-        self._tools = ToolsProcess(log.note)
+        self._tools = ToolsProcess(directories.tools_socket, log.note)
         self._secrets = SecretStore(directories, log.note)
         self._defect: asyncio.Future[int] = self._loop.create_future()
 

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import socket
 import sysconfig
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from crmd.helper_process import HelperProcess
@@ -13,7 +16,7 @@ from ipc.log.record import Note
 from ipc.module_command import child_command
 
 BEGIN_S = 2.0
-"""The delay before starting the tool server, which leaves the CPU to the starting controller."""
+"""The delay from the first tool call to the server's start, which leaves the CPU to that tool and its caller."""
 PAUSE_S = 10.0
 """The delay before restarting the tool server. Meanwhile the tools run on their own."""
 
@@ -31,32 +34,57 @@ def launchers_installed() -> bool:
 
 
 class ToolsProcess(HelperProcess):
-    """Keeps the optional server process for the command-line tools running for as long as the controller runs."""
+    """Starts the optional tool server when a tool is first used, and restarts it if it exits.
 
-    def __init__(self, note: Callable[[Note], None], command: Sequence[str] = ()) -> None:
-        """Create the supervisor of the server process for command-line tools.
+    The server is the node's largest process, and many nodes never run a tool.
+    """
 
-        Tests can replace the server's `command`.
-        """
+    def __init__(self, path: Path, note: Callable[[Note], None], command: Sequence[str] = ()) -> None:
+        """Create the supervisor of the server that listens on `path`. Tests can replace its `command`."""
         super().__init__()
+        self._path = path
         self._note = note
         self._command = list(command) or (child_command(entry_points.CLI_SERVER) if launchers_installed() else [])
 
     async def keep(self) -> None:
-        """Run the server process for command-line tools and restart it when it exits, until cancelled."""
-        await asyncio.sleep(BEGIN_S)
+        """Supervise the server until cancelled."""
         while self._command:
             try:
-                code = await self.run(self._command)
+                with _declining_calls(self._path) as called:
+                    await called.wait()
+                    await asyncio.sleep(BEGIN_S)
+                    code = await self.run(self._command)
                 text = "the helper process for command-line tools exited and will be restarted"
                 self._note(Note("warning", "tools.ended", text, {"exit": code}))
             except OSError as error:
-                self._note(
-                    Note(
-                        "warning",
-                        "tools.start_failed",
-                        "cannot start the helper process for command-line tools, so they will start more "
-                        f"slowly: {error}",
-                    )
+                text = (
+                    f"cannot start the helper process for command-line tools, so they will start more slowly: {error}"
                 )
+                self._note(Note("warning", "tools.start_failed", text))
             await asyncio.sleep(PAUSE_S)
+
+
+@contextmanager
+def _declining_calls(path: Path) -> Iterator[asyncio.Event]:
+    """Listen on `path` until the server replaces the socket, and provide an event that the first caller sets.
+
+    Each connection is closed at once, which makes the launcher run its tool itself.
+    """
+    loop, called = asyncio.get_running_loop(), asyncio.Event()
+
+    def decline() -> None:
+        called.set()
+        with suppress(OSError):
+            listener.accept()[0].close()
+
+    path.unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as listener:
+        listener.setblocking(False)
+        os.fchmod(listener.fileno(), 0o700)  # the socket's file inherits this mode
+        listener.bind(str(path))
+        listener.listen()
+        loop.add_reader(listener, decline)
+        try:
+            yield called
+        finally:
+            loop.remove_reader(listener)

@@ -228,7 +228,7 @@ class ControllerDaemon:
         has_no_ring = welcome.settings.engine != "corosync"  # With Corosync, corosync.conf is the real configuration.
         deadtime_ms = welcome.settings.deadtime_ms
         self._corosync_conf = CorosyncConf(machine, deadtime_ms, log.note) if machine and has_no_ring else None
-        self._tools = ToolsProcess(log.note)
+        self._tools = ToolsProcess(directories.tools_socket, log.note)
         self._heartbeat: HeartbeatClient | None = None
         self._executor: ReconnectingClient[ControllerToExecutor, ExecutorToController] = ReconnectingClient(
             lambda: ExecutorClient.connect(directories),

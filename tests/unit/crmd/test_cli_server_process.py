@@ -1,6 +1,7 @@
 """The controller supervises the server process for the command-line tools."""
 
 import asyncio
+import socket
 from pathlib import Path
 
 import pytest
@@ -18,11 +19,15 @@ def test_server_is_restarted_and_exits_with_the_controller(tmp_path: Path, monke
     program = f"test -e {tmp_path}/first && {{ echo $$ >{mark}; exec cat; }}; touch {tmp_path}/first"
 
     async def live() -> int:
-        task = asyncio.create_task(cli_server_process.ToolsProcess(notes.append, ["sh", "-c", program]).keep())
+        task = asyncio.create_task(
+            cli_server_process.ToolsProcess(tmp_path / "s", notes.append, ["sh", "-c", program]).keep()
+        )
         async with asyncio.timeout(120):
             while True:
                 if mark.exists() and (text := mark.read_text()):
                     break
+                with socket.socket(socket.AF_UNIX) as caller:
+                    caller.connect_ex(str(tmp_path / "s"))
                 await asyncio.sleep(0.01)
         assert [note.event for note in notes] == ["tools.ended"]
         assert Path(f"/proc/{int(text)}").exists()
@@ -35,4 +40,29 @@ def test_server_is_restarted_and_exits_with_the_controller(tmp_path: Path, monke
 
 def test_server_does_not_start_without_a_launcher(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cli_server_process, "launchers_installed", lambda: False)
-    asyncio.run(asyncio.wait_for(cli_server_process.ToolsProcess(lambda _note: None).keep(), 5))
+    asyncio.run(asyncio.wait_for(cli_server_process.ToolsProcess(Path("unused"), lambda _note: None).keep(), 5))
+
+
+def test_server_starts_only_after_a_call_which_is_declined(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(cli_server_process, "BEGIN_S", 0.0)
+    path, started = tmp_path / "s", asyncio.Event()
+
+    async def run(_self, _command):
+        started.set()
+        await asyncio.Future()
+
+    async def live() -> None:
+        task = asyncio.create_task(cli_server_process.ToolsProcess(path, print, ["server"]).keep())
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert not started.is_set()
+        assert path.stat().st_mode & 0o777 == 0o700
+        for _ in range(2):  # the second caller arrives while the server is loading
+            reader, writer = await asyncio.open_unix_connection(path)
+            assert await reader.read() == b""
+            writer.close()
+            await started.wait()
+        task.cancel()
+
+    monkeypatch.setattr(cli_server_process.ToolsProcess, "run", run)
+    asyncio.run(asyncio.wait_for(live(), 120))

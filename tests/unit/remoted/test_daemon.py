@@ -4,7 +4,8 @@ import asyncio
 import signal
 import socket
 import ssl
-from unittest.mock import Mock
+from contextlib import nullcontext
+from unittest.mock import AsyncMock, Mock
 
 from crmd.daemon import cli_server_process
 from ipc.files.node_directories import NodeDirectories
@@ -26,7 +27,8 @@ def test_the_daemon_reaps_its_helper_before_the_event_loop_closes(tmp_path, monk
 
     monkeypatch.setattr(asyncio, "create_subprocess_exec", spawn_and_record)
     monkeypatch.setattr(cli_server_process, "BEGIN_S", 0)
-    monkeypatch.setattr(daemon, "ToolsProcess", lambda note: cli_server_process.ToolsProcess(note, ["cat"]))
+    monkeypatch.setattr(daemon, "ToolsProcess", lambda *given: cli_server_process.ToolsProcess(*given, ["cat"]))
+    monkeypatch.setattr(cli_server_process, "_declining_calls", lambda _: nullcontext(AsyncMock()))
     monkeypatch.setattr(daemon.ExecutorProcess, "run", lambda _: started.wait())
 
     with socket.create_server(("127.0.0.1", 0)) as bound:
