@@ -360,7 +360,7 @@ class RemoteMachine:
 
     def _timer(self, name: str) -> None:
         if name == RESEND_TIMER.name:
-            self._node.recorder.expired(self._now)
+            self._node.recorder.expired(self._now, has_dc=self._owner is not None)
         elif name == LEASE_TIMER and self._lease.is_held:
             self._announce_lease()  # the timer fired early
         elif name == STOP_TIMER:
