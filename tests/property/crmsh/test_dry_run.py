@@ -191,9 +191,13 @@ def test_quorum_is_required_unless_forced() -> None:
     assert "stored on only 1 node" in compare(cluster, "resource stop a", force=True).err
 
 
-def test_requests_that_act_never_reach_the_controller() -> None:
+def test_requests_that_act_never_reach_the_controller(monkeypatch) -> None:
     cluster = cluster_with(*BASE)
     for line in ("node fence n2", "node clearstate n2", "resource refresh a", "resource restart a"):
+        assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
+    # The backend must also block a command that the shell's list omits.
+    monkeypatch.setattr("crmsh.levels.dry_run.lacks_dry_run", lambda *_: False)
+    for line in ("node fence n2", "node clearstate n2", "resource refresh a"):
         assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
 
 
