@@ -39,6 +39,8 @@ from lab.namespaces.node import COMMANDS, LabError
 RECORDED = "recorded rates of Pacemaker's tools on three nodes: 38/s at 3 KB, 24/s at 64 KB, 0.6/s at 2.7 MB"
 ADDRESSES = {"node1": "127.0.0.93", "node2": "127.0.0.94", "node3": "127.0.0.95"}
 SETTINGS = "keepalive 200ms\ndeadtime 10\nwarntime 5\ndebug 1\ninitdead 10\n"
+TOOL_SERVER_S = 5.0
+"""The time that the tool server is given to start before the measurements."""
 START_S = 120.0
 IN_FLIGHT = 32
 WRITERS = 8
@@ -137,6 +139,8 @@ def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = 
                 client.apply([Request("modify", section="status", xml=probed(primitives, node.id, node.name).encode())])
         dc = _idle(nodes[0]).dc
         at = next(node for node in nodes if node.name == dc)
+        _by_tools(at, _status(at, "$count"))  # starts the tool server
+        time.sleep(TOOL_SERVER_S)
         if ahead:
             for process in (os.getpid(), *(pid for name in ADDRESSES for pid in cluster.processes(name))):
                 _set_realtime_priority(process)
