@@ -267,7 +267,7 @@ CLUSTER_OPTIONS = (
         "integer",
         "0",
         "Limits the number of concurrent operations in the whole cluster",
-        "With 0, only probes are limited, to 256.",
+        "0 means no limit, except that at most 256 probes run at once.",
     ),
     Setting(
         "migration-limit",
