@@ -200,8 +200,13 @@ class Snapshot:
         status = replace(self.brief_status, bans=self.status.bans) if probe_failed else self.brief_status
         standing = names_to_explain(status)
         why = explain_inactive(self._decided, standing) if standing else {}
-        reports = self.configured.reports
-        return all_findings(reading.document, status, reports, leftovers(self.copy), why, reading.checked)
+        reports, moves = self.configured.reports, leftovers(self.copy)
+        return all_findings(reading.document, status, reports, moves, why, reading.checked, self._model)
+
+    def _model(self) -> Cluster:
+        """Return a model with the recorded state of the resources, reusing one if possible."""
+        with paused_gc():
+            return self._undecided or vars(self).get("_decided") or self._read()
 
     @cached_property
     def _decided(self) -> Cluster:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from cib.document import Document
 from cib.values.validation_reports import Report
 from crmd.messages import Divergence
-from host.health.database_replication import about_replication
+from host.health.database_replication import about_recorded_replication
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
@@ -17,6 +17,7 @@ from manage.status.background_health_results import not_run
 from manage.status.health import findings
 from manage.status.health_finding import REMEMBERED_S, RISK, Finding
 from manage.status.model import ClusterStatus
+from pengine.working_set.cluster_model import Cluster
 
 A_FILE = not_run("the input is a CIB file, not a running cluster")
 
@@ -28,13 +29,15 @@ def all_findings(
     leftovers: list[MoveConstraint],
     why: Mapping[str, InactiveReason],
     live: Sequence[Finding],
+    model: Callable[[], Cluster],
 ) -> list[Finding]:
     """Return the results of all cluster health checks, the most severe first.
 
-    See `manage.status.health.findings` for the arguments.
+    `model` returns the scheduler's model of `document`, which the caller may have cached. See
+    `manage.status.health.findings` for the other arguments.
     """
     if status.is_known and any(each.code == "live.not-run" for each in live):
-        live = [*live, *about_replication(status, document, is_live=False)]
+        live = [*live, *about_recorded_replication(status, model)]
     if (run := rolling_restart_record.read(document)) is not None:
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]

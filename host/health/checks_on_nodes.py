@@ -39,7 +39,7 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> lis
     found = _about_machines(backend)
     if status.summary.fencing_enabled:
         found += about_last_test(backend.parsed(), last_test(backend))
-    found += about_replication(status, data, is_live=True)
+    found += about_replication(status, data)
     passed = Finding.of(
         WELL, "surroundings.ok", "no conflicting systemd units, processes or addresses, and no full disks"
     )

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from cib.document import Document
 from manage.common.suggested_fix import Remedy, advise
-from manage.replication.promotable_instances import DRBD, REDIS
+from manage.replication.promotable_instances import DRBD, REDIS, running_instances
 from manage.replication.redis_state_collection import check_replication
-from manage.replication.replica_sync_state import Replica, Sync
+from manage.replication.replica_sync_state import Replica, Sync, judge_replicas
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
+from pengine.working_set.cluster_model import Cluster
 
 _CHECKED = (REDIS, DRBD, "pgsql")
 _UNCHECKED = ("mysql", "mariadb", "pgsqlms", "db2", "SAPHana", "SAPHanaController")
@@ -21,10 +22,20 @@ _SETTINGS = {
 }
 
 
-def about_replication(status: ClusterStatus, cib: Document | bytes, *, is_live: bool) -> Iterator[Finding]:
-    """Check each replicated database that has a primary. Nodes are queried only if `is_live`."""
-    if any(each.promotable for resource in status.resources for each in resource.primitives()):
-        yield from replication_findings(check_replication(Document.of(cib, "the CIB"), is_live=is_live))
+def about_replication(status: ClusterStatus, cib: Document | bytes) -> Iterator[Finding]:
+    """Check each replicated database that has a primary, and query the nodes where necessary."""
+    if _has_promotable(status):
+        yield from replication_findings(check_replication(Document.of(cib, "the CIB"), is_live=True))
+
+
+def about_recorded_replication(status: ClusterStatus, model: Callable[[], Cluster]) -> Iterator[Finding]:
+    """Check each replicated database that has a primary, using only the state that the CIB records."""
+    if _has_promotable(status):
+        yield from replication_findings(judge_replicas(list(running_instances(model())), ()))
+
+
+def _has_promotable(status: ClusterStatus) -> bool:
+    return any(each.promotable for resource in status.resources for each in resource.primitives())
 
 
 def replication_findings(replicas: Iterable[Replica]) -> Iterator[Finding]:

@@ -16,6 +16,7 @@ from manage.cib_backend import Backend
 from manage.configuration.predicted_actions import inactive_reasons_of
 from manage.configuration.verify import verify_cib
 from manage.status.background_health_results import expire_report, read_report
+from manage.status.conditions import cluster_of
 from manage.status.controller_status import query_controller_status
 from manage.status.health_finding import Finding
 from manage.status.model import ClusterStatus
@@ -59,4 +60,5 @@ def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[
             live = [*live, *about_divergences(backend.client().divergences(), int(time.time()))]
     why = inactive_reasons_of(data, names_to_explain(status)) if status.is_known else {}
     document = Document.from_bytes(data, "the CIB")
-    return all_findings(document, status, verify_cib(data), leftovers(read_copy(backend)), why, live)
+    reports, moves = verify_cib(data), leftovers(read_copy(backend))
+    return all_findings(document, status, reports, moves, why, live, lambda: cluster_of(document, int(time.time())))

@@ -1,10 +1,14 @@
 """The console shows the DC's background findings, but only to users who may read the whole configuration."""
 
+from datetime import UTC
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
+from cib.document import Document
+from console.cib_source import LoadedCib
+from console.cluster_snapshot import Snapshot
 from manage.common.suggested_fix import advise
 from manage.status.background_health_results import not_run
 from manage.status.health_finding import WRONG, Finding
@@ -13,6 +17,7 @@ from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import Person, at_night
 from tests.unit.console.test_partial_access import NODES, STATUS, WEB, as_alice
 from tests.unit.console.test_status_page import says_soon
+from tests.unit.manage.test_replication import cib
 
 ADVICE = advise("Remove the address", "ip address flush", "eth1", on="n2", risk="Connections break.")
 DUPLICATE = Finding.of(WRONG, "surroundings.duplicate-address", "web's address is in use", remedy=ADVICE, node="n2")
@@ -46,3 +51,11 @@ def test_a_restricted_user_sees_the_background_checks_as_not_run(tmp_path: Path)
         assert health["tone"] != "well"
 
     as_alice(tmp_path, HEALTHY, dict.fromkeys((WEB, NODES, STATUS), "read"), play)
+
+
+def test_findings_reuse_the_model_of_the_status(monkeypatch: pytest.MonkeyPatch) -> None:
+    document = Document.from_bytes(cib("pgsql", {}))
+    snapshot = Snapshot(LoadedCib(document, "cib.xml", AT, UTC))
+    assert snapshot.brief_status.resources
+    monkeypatch.delattr("pengine.status.cluster.read_status")  # Any further model would need this function.
+    assert any(each.code.startswith("replication.") for each in snapshot.findings)

@@ -10,14 +10,16 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from cib.document import Document
 from crmd.client import ClientError
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.remote_messages import Inspected
-from host.health.database_replication import about_replication, replication_findings
+from host.health.database_replication import about_recorded_replication, about_replication, replication_findings
 from lab.single_node import wait_for
 from manage.replication.promotable_instances import Instance
 from manage.replication.redis import RedisState
 from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
+from manage.status.conditions import cluster_of
 from manage.status.reader import read_status
 
 PRIMARY = RedisState("master", history="one", offset=100)
@@ -50,7 +52,9 @@ def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: st
 
 
 def said(data: bytes, *, is_live: bool = True) -> list[tuple[str, str]]:
-    return [(each.level, each.cause) for each in about_replication(read_status(data), data, is_live=is_live)]
+    status, model = read_status(data), lambda: cluster_of(Document.from_bytes(data), 1_800_000_000)
+    found = about_replication(status, data) if is_live else about_recorded_replication(status, model)
+    return [(each.level, each.cause) for each in found]
 
 
 def codes(primary=PRIMARY, replica=FOLLOWING, second=SECOND) -> list[str]:
