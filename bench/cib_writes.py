@@ -105,7 +105,7 @@ def main() -> int:
     parser.add_argument("--ahead", action="store_true", help="use real-time priority (requires root)")
     options = parser.parse_args()
     clean_up_on_sigterm()
-    print_line(f"{machine()}\nstatus/s: one client with {IN_FLIGHT} in flight; config/s: {WRITERS} clients")
+    print_line(f"{machine()}\nstatus/s: {IN_FLIGHT} clients; config/s: {WRITERS} clients")
     rows: list[tuple[str, ...]] = [HEADING]
     try:
         for size in (int(text) for text in options.primitives.split(",")):
@@ -206,22 +206,26 @@ def _ms(took: Sequence[float]) -> str:
 
 
 def _status_in_flight(node: Node, seconds: float) -> float:
-    """Return the status writes per second of one client that keeps `IN_FLIGHT` requests pending."""
-    answered = 0
-    with BlockingConnection(node.directories.crmd_socket) as connection:
+    """Return the status writes per second of `IN_FLIGHT` clients with one pending request each.
+
+    Each write has its own connection, as those of resource agents do. The controller serves connections in turn, so it
+    would not combine the writes of a single connection into one patch.
+    """
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(BlockingConnection(node.directories.crmd_socket)) for _ in range(IN_FLIGHT)]
 
         def send(number: int) -> None:
-            connection.send(encode(ApplyCib(number, (_status(node, number),))))
+            connections[number % IN_FLIGHT].send(encode(ApplyCib(number, (_status(node, number),))))
 
         for number in range(IN_FLIGHT):
             send(number)
-        began = time.monotonic()
+        answered, began = 0, time.monotonic()
         while time.monotonic() < began + seconds:
-            reply = decode_reply(connection.receive())
+            reply = decode_reply(connections[answered % IN_FLIGHT].receive())
             if not isinstance(reply, CibApplied):
                 raise ClientError(1, f"a status write was answered with {reply}")
-            answered += 1
             send(IN_FLIGHT + answered)
+            answered += 1
         return answered / (time.monotonic() - began)
 
 
