@@ -7,11 +7,23 @@ FEW_PEERS = 4
 
 WATCHDOG_S_MIN = 2
 """The minimum watchdog timeout. A shorter one would reboot a machine that is merely busy."""
+FEED_MS_MAX = 500
+"""The longest interval between writes to the watchdog."""
+_FEEDS_IN_TIMEOUT = 20
 
 
 def watchdog_timeout_ms(silence_ms: int) -> int:
     """Return a watchdog timeout that covers a communication gap of `silence_ms`, rounded up to whole seconds."""
     return 1000 * max(WATCHDOG_S_MIN, -(-silence_ms // 1000))
+
+
+def feed_interval_ms(watchdog_ms: int) -> int:
+    """Return the interval at which to feed a watchdog with this timeout, or with an unknown timeout of 0.
+
+    Feeding can stop up to one interval early and resume up to one interval late. With a short timeout, a long interval
+    would therefore reset the surviving nodes while Corosync forms a new ring.
+    """
+    return min(FEED_MS_MAX, watchdog_ms // _FEEDS_IN_TIMEOUT or FEED_MS_MAX)
 
 
 class Timing(msgspec.Struct, frozen=True):

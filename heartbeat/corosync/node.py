@@ -149,7 +149,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._returned = 0
         """The sequence number of this node's last delivered status message."""
         self._owes_answer = False
-        """Whether a peer needs this node's acknowledgement before it can lengthen its watchdog timeout."""
+        """Whether a peer needs this node's acknowledgement now, to resume feeding its watchdog or to lengthen the
+        timeout.
+        """
 
     # state that the I/O shell reads
 
@@ -581,6 +583,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         ]
         for peer in self._views.peers.values():
             self._peer_promises.record_heartbeat(peer, view)
+        self._owes_answer |= bool(self._peer_promises.given)
         return [*effects, *self._route_delivery_effects(self._delivery.installed(view, now))]
 
     def _update_quorum(self, now: Milliseconds) -> list[CorosyncEffect]:

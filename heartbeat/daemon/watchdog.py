@@ -18,9 +18,6 @@ from pathlib import Path
 from heartbeat.protocol_timeouts import WATCHDOG_S_MIN, watchdog_timeout_ms
 from ipc.log.record import Note
 
-FEED_S = 0.5
-"""The interval between writes to the watchdog."""
-
 _SYSFS = Path("/sys")
 _MISC_MAJOR = 10
 _GETSUPPORT = 0x80285700

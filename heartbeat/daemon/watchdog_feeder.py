@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from heartbeat.config.ha_cf import HaConfig
-from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
+from heartbeat.daemon.watchdog import Watchdog, arm
 from heartbeat.file_changes import WatchdogNow
 from heartbeat.messaging_layer import MessagingLayer
+from heartbeat.protocol_timeouts import FEED_MS_MAX, feed_interval_ms
 from heartbeat.realtime_scheduling import boot_clock
 from ipc.log.record import Note
 from ipc.system.reboot import WATCHDOG_VARIABLE
@@ -60,7 +61,7 @@ class WatchdogFeeder:
             f"{time_ms} ms for the watchdog"
         )
         self._note(Note("critical", "watchdog.awaited", text))
-        await asyncio.sleep(time_ms / 1000 + FEED_S)
+        await asyncio.sleep((time_ms + FEED_MS_MAX) / 1000)
         text = "The watchdog did not reset this machine and will no longer be used for fencing"
         self._note(Note("error", "watchdog.broken", text))
         save_reset_promise(self._run, FAILED)
@@ -142,12 +143,13 @@ class WatchdogFeeder:
                 Note("error", "watchdog.failed", f"Cannot feed the watchdog {watchdog.device}: {error.strerror}")
             )
         after = boot_clock()
-        if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
+        if may_feed and after - before > FEED_MS_MAX and not self._node.may_feed_watchdog(after):
             self._reboot(
                 "the heartbeat daemon was paused while feeding the watchdog, and the other nodes may "
                 "have begun a failover"
             )
-        self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
+        interval_s = feed_interval_ms(self.resets_after_ms) / 1000
+        self._timer = asyncio.get_running_loop().call_later(interval_s, self._feed, watchdog)
 
     def _retime(self, watchdog: Watchdog) -> None:
         """Set the watchdog timeout that the membership state machine requests.

@@ -14,6 +14,7 @@ from heartbeat.events import (
 )
 from heartbeat.messages import Member
 from heartbeat.messaging_layer import MessagingLayer
+from heartbeat.protocol_timeouts import feed_interval_ms
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     EndHeartbeat,
@@ -32,8 +33,6 @@ from lab.simulator.nodes.supervisor import SimulatedSupervisor
 FSYNC_MS = (1, 30)
 SLOW_FSYNC_MS = (50, 600)
 DIAL_MS = (2, 60)
-FEED_MS = 500
-"""How often the daemon feeds its watchdog."""
 
 Core = TypeVar("Core", bound=MessagingLayer[Any])
 
@@ -69,7 +68,7 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
     def _feed(self) -> None:
         if self.core.may_feed_watchdog(Milliseconds(self.world.now)):
             self.machine.watchdog.feed()
-        self.later(FEED_MS, self._feed)
+        self.later(feed_interval_ms(self.machine.cluster.scenario.watchdog_ms), self._feed)
 
     def _record_incarnation(self) -> None:
         if (me := self.core.me) is not None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import fcntl
+from itertools import pairwise
 from types import SimpleNamespace
 
 import pytest
@@ -13,7 +14,7 @@ from heartbeat.daemon import watchdog_feeder
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Quorum, SelfResets, StillHere
 from ipc.system.reboot import WATCHDOG_VARIABLE
-from tests.unit.heartbeat.corosync.group import Group
+from tests.unit.heartbeat.corosync.group import STEP_MS, Group
 from tests.unit.heartbeat.test_watchdog import Driver
 
 
@@ -22,7 +23,7 @@ class Fed(Group):
 
     def __init__(self, directory, monkeypatch, driver, device_ms=0):
         super().__init__(device_ms=device_ms)
-        self.driver, self.notes, self.core = driver, [], self["n1"].core
+        self.driver, self.notes, self.fed_at, self.core = driver, [], [], self["n1"].core
         monkeypatch.setattr(fcntl, "ioctl", driver.ioctl)
         monkeypatch.setattr(watchdog_feeder, "boot_clock", lambda: self.now)
         monkeypatch.setattr(asyncio, "get_running_loop", lambda: self)
@@ -33,8 +34,16 @@ class Fed(Group):
         self.core.watchdog_set(self.feeder.resets_after_ms)
         self.feed(4)
 
-    def call_later(self, _delay, callback, device):
-        self._feed = lambda: callback(device)
+    def call_later(self, delay_s, callback, device):
+        self._feed, self._feed_at = lambda: callback(device), self.now + delay_s * 1000
+
+    def run_with_feeder(self, duration_ms):
+        """Let the time pass, and record in `fed_at` when the feeder feeds the watchdog."""
+        for _ in range(duration_ms // STEP_MS):
+            self.run(STEP_MS)
+            if self.now >= self._feed_at:
+                self.fed_at += [self.now] if self.core.may_feed_watchdog(self.now) else []
+                self._feed()
 
     def feed(self, times):
         for _ in range(times):
@@ -127,3 +136,23 @@ def test_a_minority_that_has_lost_quorum_does_not_resume_feeding(fed, was_inquor
     group.votequorum(group.ring(1, quorate=not was_inquorate), quorate=True)
     group.run(4000)
     assert group.core.may_feed_watchdog(group.now) != was_inquorate
+
+
+@pytest.mark.parametrize("token_ms", [900, 1350, 1800, 2250, 4950])
+@pytest.mark.parametrize("lost_at_ms", range(0, 1000, 250))
+def test_the_loss_of_one_node_does_not_come_close_to_resetting_the_others(fed, token_ms, lost_at_ms):
+    """With these tokens, rounding the watchdog timeout up to whole seconds adds almost nothing."""
+    group = fed()
+    group.reload(token_ms)
+    group.feed(8)
+    assert group.known == [group.driver.timeout] * 2
+    group.run_with_feeder(5000 + lost_at_ms)
+
+    group["n3"].hangs, group["n3"].in_group, group.stands_still = True, False, True
+    group.run_with_feeder(group.core.silence_ms)
+    group.stands_still = False
+    group.ring(1, 2)
+    group.run_with_feeder(token_ms)
+
+    longest_ms = max(later - earlier for earlier, later in pairwise([*group.fed_at, group.now]))
+    assert longest_ms <= 0.85 * group.driver.timeout * 1000
