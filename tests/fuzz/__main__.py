@@ -139,7 +139,8 @@ def search(target: Target, seconds: int, scratch: Path) -> None:
         atheris.instrument_func(function)
     with atheris.instrument_imports(include=ours):  # much is imported only when it is needed
         limits = {"timeout": HANGS_S, "max_len": INPUT_BYTES_MAX, "rss_limit_mb": MEMORY_MB_MAX}
-        options = {**limits, "len_control": 0, "artifact_prefix": f"{place}/faults/"}
+        # libFuzzer would save an input as a fault for its elapsed time, which depends on the machine's load.
+        options = {**limits, "report_slow_units": HANGS_S, "len_control": 0, "artifact_prefix": f"{place}/faults/"}
         words = [f"-{name}={value}" for name, value in options.items()]
         atheris.Setup([sys.argv[0], *words, str(place / "learnt")], one, custom_mutator=mutate)
         atheris.Fuzz()

@@ -41,7 +41,7 @@ def _swollen(data: bytes, chance: Random) -> bytes:
     return deepened(data, times)
 
 
-def deepened(data: bytes, times: int) -> bytes:
+def deepened(data: bytes, times: int, *, in_body: bool = False) -> bytes:
     """A message with one more field, as of a later version, in which lists are nested so many times."""
     if data.startswith(b"{"):
         return b'{"later":' + b"[" * times + b"]" * times + b"," + data[1:]
@@ -50,7 +50,7 @@ def deepened(data: bytes, times: int) -> bytes:
     if data and 0x90 <= data[0] < 0x9F:  # an array
         return bytes([data[0] + 1]) + data[1:] + b"\x91" * times + b"\0"
     head, gap, body = data.partition(b"\n\n")
-    return head + gap + deepened(body, times) if body else data
+    return head + gap + deepened(body, times, in_body=True) if body and not in_body else data
 
 
 def _of_text(data: bytes, other: bytes, chance: Random) -> bytes:

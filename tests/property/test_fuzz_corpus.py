@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from manage.agents.metadata import read_metadata
-from tests.fuzz.mutation import deepened
+from tests.fuzz.mutation import deepened, deepened
 from tests.fuzz.target import CORPUS, sandbox
 from tests.fuzz.targets import TARGETS
 
@@ -62,3 +62,8 @@ def test_input_cannot_escape_the_scratch_directory(tmp_path):
             with pytest.raises((PermissionError, FileNotFoundError)):
                 deed()
     assert beside.read_text() == "kept"
+
+
+def test_an_input_with_many_blank_lines_can_be_deepened():
+    data = b"a\n\n" * 3000
+    assert deepened(data, 40) == data
