@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Iterator
 
@@ -9,6 +10,7 @@ from msgspec import Struct
 
 from cib.document import Document
 from cib.values.scalars import leading_integer
+from crmd.client_errors import ClientError
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.cib_backend import Backend
@@ -22,6 +24,14 @@ from pengine.status.operation_history_order import active_range, sort_entries
 from pengine.unpack import unpack
 
 _PENDING = 193
+_IDLE_MS = 1000
+_AZURE_EVENT_AGENTS = ("azure-events", "azure-events-az")
+_TRANSITION_LINE = "The DC is not idle, so operations are pending"
+"""Azure's event agents approve a reboot of the node unless a line of the list ends with the word `pending`.
+
+The entries alone would not stop them. Pacemaker 3's format capitalises that word, and an operation is recorded as
+pending only after it has run for a second.
+"""
 
 
 class RecordedOperation(Struct, frozen=True):
@@ -123,12 +133,24 @@ def operation_lines(
     return lines
 
 
+def _is_in_transition(backend: Backend) -> bool:
+    """Return whether a running cluster is still carrying out actions, or its DC cannot confirm the opposite."""
+    try:
+        if backend.live:
+            backend.client().wait_idle(_IDLE_MS)
+    except ClientError:
+        return True
+    return False
+
+
 def history(call: ToolCall, backend: Backend) -> int:
     """Print the recorded operations as text or XML."""
     given, data = call.given, backend.read()
     resource, node, everything = given.get("resource"), given.get("node"), given.has("list-all-operations")
     if not call.as_xml:
         lines = operation_lines(data, resource, node, everything=everything)
+        if os.environ.get("OCF_RESOURCE_TYPE") in _AZURE_EVENT_AGENTS and _is_in_transition(backend):
+            lines.append(_TRANSITION_LINE)
         sys.stdout.write("".join(f"{line}\n" for line in lines))
         return exit_codes.OK
     times = _times(data)
