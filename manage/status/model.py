@@ -176,6 +176,8 @@ class ResourceView(Struct, eq=False):
     pending_node: NodeView | None = None
     """The node on which the pending operation runs."""
     lock_node: str = ""
+    lock_node_lost: bool = False
+    """Whether the node to which a shutdown lock binds the resource is offline and unclean."""
     probe_failures: dict[str, str] = field(default_factory=dict)
     """The result text of each failed probe, by node name."""
     children: list[ResourceView] = field(default_factory=list)

@@ -280,6 +280,9 @@ class StatusReader:
             lock_node="" if resource.found.lock_node is None else resource.found.lock_node.name,
             probe_failures=self._probe_failures(resource),
         )
+        if resource.found.lock_node is not None:
+            locked_to = self._nodes[resource.found.lock_node.index]
+            view.lock_node_lost = locked_to.unclean and not locked_to.online
         view.internal = resource.settings.internal
         if resource.definition.bundle is not None:
             view.unique = resource.kind == BUNDLE and resource.settings.clone_node_max > 1

@@ -32,7 +32,7 @@ def resource_line(
     elif resource.lock_node and not listed:
         text += f" {resource.lock_node}"
     if resource.role == "Stopped" and resource.probe_failures:
-        where = node.name if node is not None else next(iter(resource.probe_failures))
+        where = node.name if node is not None else resource.lock_node or next(iter(resource.probe_failures))
         if where in resource.probe_failures:
             text += f" ({resource.probe_failures[where]}) "
     flags = _flags(resource, node, options)
@@ -47,9 +47,10 @@ def resource_line(
 
 def _flags(resource: ResourceView, node: NodeView | None, options: ShowOptions) -> list[str]:
     flags = []
-    if node is not None and not node.online and node.unclean:
+    locked = bool(resource.lock_node) and len(resource.nodes) < 2 and (node is None or node.name == resource.lock_node)
+    if (node is not None and not node.online and node.unclean) or (locked and resource.lock_node_lost):
         flags.append("UNCLEAN")
-    if resource.lock_node and len(resource.nodes) < 2 and (node is None or node.name == resource.lock_node):
+    if locked:
         flags.append("LOCKED")
     if options.pending and resource.pending_task == "monitor":
         flags.append("Monitoring")
