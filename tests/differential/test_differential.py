@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -27,7 +28,7 @@ from tests.differential.decisions import (
 from tests.differential.generate import generate
 from tests.differential.search import compare, describe, disagreement
 from tests.differential.shrink import shrink
-from tests.differential.versions import version_difference
+from tests.differential.versions import forgive, version_difference, with_newer_default
 from tests.seeds import FULL, first_seed
 from tests.transcripts.pengine.clusters import read
 
@@ -168,6 +169,54 @@ def test_difference_without_a_newer_feature_is_not_excused(tmp_path: Path) -> No
     other = ask_ours(document.replace(b"1000", b"999"), tmp_path)
     assert other.differing(found.peer)
     assert version_difference(document, found.peer, other) == ""
+
+
+BUNDLE_SEEDS = {
+    192359860: "",  # the order of independent steps
+    192360301: "",  # a container that is active on two nodes
+    192360412: "a container that is assigned again",
+    192362710: "an order of replicas",
+}
+"""Seeds of CIBs with a bundle, and the version rule that applies. The name is empty if `forgive` applies."""
+
+
+@needs_peer
+@pytest.mark.parametrize(("seed", "rule"), BUNDLE_SEEDS.items())
+def test_known_bundle_difference_does_not_hide_a_defect(seed: int, rule: str, tmp_path: Path) -> None:
+    document = generate(seed)
+    peer, ours = ask_peer(with_newer_default(document), tmp_path), ask_ours(document, tmp_path)
+
+    def verdict(decision: Decision) -> tuple[bool, str]:
+        theirs, own = forgive(document, peer, decision)
+        return bool(own.differing(theirs)), version_difference(document, theirs, own)
+
+    assert ours.differing(peer)
+    assert verdict(ours)[0] == bool(rule)
+    assert not rule or verdict(ours)[1] == rule
+    shared = next(edge for edge in ours.edges if edge in peer.edges)
+    reverse = " -> ".join(reversed(shared.split(" -> ")))
+    defects = (
+        replace(ours, edges=tuple(edge for edge in ours.edges if edge != shared)),
+        replace(ours, edges=tuple(sorted((*ours.edges, reverse)))),
+        replace(ours, steps=ours.steps[1:]),
+        replace(ours, scores=(*ours.scores, "b1-podman-0 allocation score on n1: 12345")),
+    )
+    for defect in defects:
+        differs, excuse = verdict(defect)
+        assert differs
+        assert not rule or excuse != rule
+
+
+@needs_peer
+@pytest.mark.parametrize(
+    ("seed", "rule"),
+    [
+        (192360037, "a serialized resource with a mandatory ordering"),
+        (192362118, "an expired result of a promoted resource"),
+    ],
+)
+def test_changed_actions_are_attributed_to_their_version_rule(seed: int, rule: str, tmp_path: Path) -> None:
+    assert compare(generate(seed), tmp_path).version == rule
 
 
 def test_the_same_seed_gives_the_same_document() -> None:

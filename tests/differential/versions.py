@@ -8,6 +8,7 @@ paragraph of its specification.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from dataclasses import dataclass, replace
 
 from lxml import etree
@@ -31,6 +32,14 @@ _REQUESTED = "'fencing was requested'"
 
 _GROUP = re.compile(r"\* Resource Group: (\w+)\b(?!:\d)")
 """One that is not cloned."""
+
+_INSTANCE = re.compile(r" (\S+):(\d+)_[a-z]+_0 ")
+"""Matches the resource name and the instance number in the name of a clone instance's action."""
+
+_CONTAINER_SCORE = re.compile(r"\S+-(?:docker|podman)-\d+ allocation score on \S+: \S+")
+
+_STOP_BEFORE_GUEST_FENCING = re.compile(r"rsc_op stop (\S+) \S+ \S+ - -> (pseudo_event stonith .*)")
+"""Matches an edge from the stop of a launcher, with the stop's operation key and the fencing action as groups."""
 
 
 def with_newer_default(document: bytes) -> bytes:
@@ -63,6 +72,7 @@ _SCORES = frozenset({"scores"})
 _ORDER = frozenset({"actions", "edges"})
 _RESOURCES = "/cib/configuration/resources"
 _COLOCATION = "/cib/configuration/constraints/rsc_colocation"
+_ORDERING = "/cib/configuration/constraints/rsc_order"
 NEWER = (
     # placement, 10.5: a chain weighs the product of its links, not the last alone; what is mandatory counts first
     Newer("colocations that hang together", f"count({_COLOCATION}) > 1 or {_COLOCATION}/resource_set", _SCORES),
@@ -100,6 +110,19 @@ NEWER = (
         "//nvpair[contains(@name, 'maintenance')] or //lrm_rsc_op[starts-with(@operation, 'migrate')]",
         frozenset({"scores", "actions", "edges", "summary", "steps", "status"}),
     ),
+    # actions, 7.1: a mandatory ordering is no longer dropped as a duplicate of a Serialize ordering of the same actions
+    Newer(
+        "a serialized resource with a mandatory ordering",
+        f"{_ORDERING}[@kind = 'Serialize']/@then = {_ORDERING}[not(@kind) or @kind = 'Mandatory']/@then",
+        _ORDER,
+    ),
+    # actions, 3.3: an expired monitor result that unexpectedly reported the Promoted role no longer sets that role
+    Newer(
+        "an expired result of a promoted resource",
+        "//nvpair[@name = 'failure-timeout'] and "
+        "//lrm_rsc_op[@interval > 0][@rc-code = 8 or @rc-code = 191][not(contains(@transition-key, ':8:'))]",
+        frozenset({"actions"}),
+    ),
     # actions, 1: the first reason of an action stays
     Newer("a reason why something does not migrate", "//nvpair[@name = 'allow-migrate']", frozenset({"summary"})),
 )
@@ -123,7 +146,42 @@ def forgive(document: bytes, peer: Decision, ours: Decision) -> tuple[Decision, 
     peer, ours = _with_cancelled_alike(peer, ours)
     ours = _without_inferred_on_fail(root, peer, ours)
     peer = replace(peer, summary=_with_requests_first(peer.summary, ours.summary))
-    return peer, ours
+    ours = _without_further_launcher_stops(peer, ours)
+    return peer, _with_replica_steps_alike(root, peer, ours)
+
+
+def _without_further_launcher_stops(peer: Decision, ours: Decision) -> Decision:
+    """Remove the edges that make a guest node's fencing wait for more than one stop of its launcher.
+
+    If the launcher is active on several nodes, Pacemaker waits for one stop and Pacekeeper deliberately waits for all
+    (docs/design/scheduler.md). An edge is removed only if Pacemaker orders another stop of the same launcher before the
+    same fencing action.
+    """
+    known = set(peer.edges)
+    awaited = {match.groups() for edge in known if (match := _STOP_BEFORE_GUEST_FENCING.fullmatch(edge))}
+
+    def is_further_stop(edge: str) -> bool:
+        match = _STOP_BEFORE_GUEST_FENCING.fullmatch(edge)
+        return edge not in known and match is not None and match.groups() in awaited
+
+    return replace(ours, edges=tuple(edge for edge in ours.edges if not is_further_stop(edge)))
+
+
+def _with_replica_steps_alike(root: etree._Element, peer: Decision, ours: Decision) -> Decision:
+    """Ignore the order of the simulated steps if a bundle has a primitive and both graphs are equal.
+
+    The simulation runs independent actions in the order in which the graph lists them. Version 2.1.5 lists the
+    instances of a bundled primitive by number, and 3.0.2 lists them in the order of their assignment. The edges are
+    still compared, so a missing ordering is detected.
+    """
+    same_graph = (ours.actions, ours.edges) == (peer.actions, peer.edges)
+    if same_graph and _bundled_primitives(root) and sorted(ours.steps) == sorted(peer.steps):
+        return replace(ours, steps=peer.steps)
+    return ours
+
+
+def _bundled_primitives(root: etree._Element) -> set[str]:
+    return {str(primitive.get("id")) for primitive in root.iterfind("configuration/resources/bundle/primitive")}
 
 
 def _with_cancelled_alike(peer: Decision, ours: Decision) -> tuple[Decision, Decision]:
@@ -259,9 +317,43 @@ def version_difference(document: bytes, peer: Decision, ours: Decision) -> str:
     reasons = (
         ("unmanaged on a lost node", _is_unmanaged_and_lost(peer, ours)),
         ("migration that failed", _is_restarted_after_migration(root, peer, ours)),
+        ("an order of replicas", _orders_distant_replicas(root, peer, ours)),
+        ("a container that is assigned again", _repeats_container_scores(peer, ours)),
         *((rule.name, bool(differing) and rule.applies(root, differing[0])) for rule in NEWER),
     )
     return next((name for name, holds in reasons if holds), "")
+
+
+def _orders_distant_replicas(root: etree._Element, peer: Decision, ours: Decision) -> bool:
+    """Return whether our graph only adds edges between instances of a bundled primitive that are not neighbours.
+
+    A bundled primitive is an ordered clone. Version 2.1.5 orders each instance after the previous one, and 3.0.2 orders
+    it after all earlier ones (actions, 7.4). The added edges may change the order of the steps.
+    """
+    if ours.differing(peer) not in (["edges"], ["edges", "steps"]) or sorted(ours.steps) != sorted(peer.steps):
+        return False
+    bundled = _bundled_primitives(root)
+
+    def links_distant_replicas(edge: str) -> bool:
+        first, then = (_INSTANCE.search(action) for action in edge.split(" -> "))
+        if first is None or then is None:
+            return False
+        return first[1] == then[1] and first[1] in bundled and abs(int(first[2]) - int(then[2])) > 1
+
+    known, own = set(peer.edges), set(ours.edges)
+    return known <= own and all(map(links_distant_replicas, own - known))
+
+
+def _repeats_container_scores(peer: Decision, ours: Decision) -> bool:
+    """Return whether our result only repeats container scores that Pacemaker reports too.
+
+    If a container cannot stay on its node, 3.0.2 assigns it again and prints the scores of every attempt (placement,
+    14.3).
+    """
+    if ours.differing(peer) != ["scores"]:
+        return False
+    known, own = Counter(peer.scores), Counter(ours.scores)
+    return known <= own and all(line in known and _CONTAINER_SCORE.fullmatch(line) for line in own - known)
 
 
 def _is_unmanaged_and_lost(peer: Decision, ours: Decision) -> bool:
