@@ -49,7 +49,7 @@ def assign_primitive(
     if not resource.managed:
         _assign_unmanaged(cluster, resource, stop_if_fail)
     elif cluster.options.stop_all_resources:
-        assign_to_node(cluster, resource, None, forced=True, stop_if_fail=True)
+        assign_to_node(cluster, resource, None, forced=True, stop_if_fail=stop_if_fail)
     else:
         if cluster.options.placement_strategy != "default":
             most_capable = ban_insufficient_nodes(cluster, resource)
