@@ -180,7 +180,11 @@ def _read_expression(element: Element) -> Expression:
     kind, source = element.get("type", ""), element.get("value-source", "")
     operation = element.get("operation", "")
     unary = operation in ("defined", "not_defined")
-    if kind not in _COMPARISON_TYPES or source == "literal" or (unary and (kind or "value" in element.attrib)):
+    if (
+        kind not in _COMPARISON_TYPES
+        or source == "literal"
+        or (unary and (kind or source or "value" in element.attrib))
+    ):
         raise NotExpressible("expression")
     if not unary and "value" not in element.attrib:
         raise NotExpressible("expression without a value")

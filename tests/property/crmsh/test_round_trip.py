@@ -143,3 +143,10 @@ def test_loading_a_saved_text_into_an_empty_cluster_preserves_order() -> None:
                 continue  # its levels have numbers
             names = [element.get("id") for element in children(section)]
             assert [each.get("id") for each in other.root.iterfind(f"{section.tag}/*")] == names, f"seed {seed}"
+
+
+def test_a_unary_expression_keeps_its_value_source() -> None:
+    rule = '<rule id="r" score="5"><expression id="e" attribute="a" operation="defined" value-source="param"/></rule>'
+    constraints = f'<constraints><rsc_location id="l" rsc="db">{rule}</rsc_location></constraints>'
+    copy = WorkingCopy.from_bytes(f"<cib><configuration><resources/>{constraints}</configuration></cib>".encode())
+    assert 'value-source="param"' in text_of(copy, select(copy, []), obscure=())
