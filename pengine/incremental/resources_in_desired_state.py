@@ -205,8 +205,12 @@ def _tasks_of(resting: list[Resource]) -> tuple[str, ...]:
     """
     if not resting:
         return ()
-    promoted = any(one.found.orig_role == PROMOTED for instance in resting for one in instance.children or (instance,))
-    return ("start", "stop", "promote", "demote") if promoted else ("start", "stop")
+    # A group in a promotable clone has pseudo-actions for promotion and demotion, whatever its role.
+    has_promotion_actions = any(
+        instance.top().settings.promotable if instance.children else instance.found.orig_role == PROMOTED
+        for instance in resting
+    )
+    return ("start", "stop", "promote", "demote") if has_promotion_actions else ("start", "stop")
 
 
 def _is_idle(instance: Resource) -> bool:

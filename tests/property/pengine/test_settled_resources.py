@@ -138,6 +138,10 @@ def test_an_instance_that_stays_promoted_could_be_demoted() -> None:
     settle(cluster(9000787), 9000787)
 
 
+def test_a_settled_unpromoted_group_lets_its_clone_complete_a_demotion() -> None:
+    settle(cluster(640049411), 640049411)
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(0 if FULL else 1200)
 def test_skipping_settled_resources_matches_a_full_run() -> None:
