@@ -9,6 +9,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+from cib.document import Document
 from cib.values.attribute_names import base_name
 from lrmd.messages import OperationStatus
 from pengine.causes.incident_events import Result
@@ -47,6 +48,14 @@ class Starts(Struct):
             self.operations = sorted(self.operations, key=lambda each: each.at)[-KEPT_MAX * 9 // 10 :]
             self.since = self.operations[0].at
         return bool(new)
+
+    def forget_deleted(self, document: Document) -> None:
+        """Drop the timings of resources that are neither configured nor in any node's operation history.
+
+        The history covers implicit resources, such as bundle replicas.
+        """
+        names = {base_name(each.get("id", "")) for each in document.root.iter("primitive", "lrm_resource")}
+        self.operations = [each for each in self.operations if each.resource in names]
 
 
 def newest(operations: Iterable[Timed]) -> dict[tuple[str, str, str], Timed]:

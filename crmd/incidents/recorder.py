@@ -40,7 +40,7 @@ class IncidentRecorder:
         self._node = node
         self._collector = FactCollector(deadtime_ms)
         self._facts: list[Fact] = []
-        self._document: Document | None = None
+        self.document: Document | None = None
         self._changed_at = 0
         self._has_open = False
         self._asked: tuple[ClusterState, int, int, int] | None = None
@@ -54,7 +54,7 @@ class IncidentRecorder:
 
         `at` and `now` are the same moment on the wall clock and the monotonic clock.
         """
-        before, self._document = len(self._facts), document
+        before, self.document = len(self._facts), document
         self._facts += self._collector.facts(event, effects, document, at, now)
         is_due = len(self._facts) > before
         for effect in effects:
@@ -74,10 +74,10 @@ class IncidentRecorder:
         Return None if there is no DC, because the local CIB may then be outdated.
         """
         self._has_open = True
-        if self.state is None or not self.state.dc or self._document is None:
+        if self.state is None or not self.state.dc or self.document is None:
             return None
         if self.seen is None:
-            peers = (each for each in node_states(self._document) if each.uname != self._node and each.crmd)
+            peers = (each for each in node_states(self.document) if each.uname != self._node and each.crmd)
             self._facts += [PeersRan(each.crmd * 1000) for each in peers if each.uname in self.state.members]
         self._asked, self._changed_at = (self.state, at, self._changed_at or at, len(self._facts)), 0
         return Look(at // 1000)

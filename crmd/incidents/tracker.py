@@ -27,6 +27,8 @@ PAUSE_FACTOR = 10
 """While changes keep arriving, the pause between queries is this multiple of the last query's duration."""
 ALIVE_S = 60.0
 """The interval for recording that this node is running. It bounds the start of an outage if all nodes crash."""
+PRUNE_ABOVE = 256
+"""The least number of operation timings at which those of deleted resources are dropped."""
 
 Ask = Callable[[Look | Trace], Awaitable[Seen | None]]
 
@@ -57,6 +59,7 @@ class IncidentTracker:
         self._reported: dict[str, tuple[str, bool]] | None = None
         self._written = b""
         self._starts = Starts(_wall_ms() // 1000)
+        self._prune_above = PRUNE_ABOVE
 
     @property
     def seen(self) -> Seen | None:
@@ -112,6 +115,7 @@ class IncidentTracker:
         self._alert_on_changes(seen.services, seen.state, is_dc=state.dc == self._node)
         await self._keep([msgspec.json.encode(each) for each in ended], chronicle)
         if seen.results:
+            self._prune_starts()
             await asyncio.to_thread(self._keep_starts, seen.results)
         return True
 
@@ -125,6 +129,12 @@ class IncidentTracker:
                 self._counted.log("trace", Note("warning", "incidents.untraced", text))
             if answer.causes:
                 await self._keep([msgspec.json.encode(each) for each in chronicle.traced(answer.causes)], chronicle)
+
+    def _prune_starts(self) -> None:
+        """Drop the timings of deleted resources, but only once the timings have doubled, as this reads the CIB."""
+        if len(self._starts.operations) > self._prune_above and self._recorder.document is not None:
+            self._starts.forget_deleted(self._recorder.document)
+            self._prune_above = max(PRUNE_ABOVE, 2 * len(self._starts.operations))
 
     def _keep_starts(self, results: Sequence[Result]) -> None:
         if self._starts.record(results):
