@@ -121,12 +121,9 @@ class ReferenceUpdater:
         self._document, self._may_add, self._equips = document, may_add, equips
         self._scope = scope or FullScope(document)
         self._before = self._after = self._scope.nesting()
-        self._named = {
-            (each.get("id", ""), reference.name)
-            for each in self._scope.referring()
-            for reference in references_of(each)
-        }
-        self._used = {name for _, name in self._named}
+        named = [(each, reference.name) for each in self._scope.referring() for reference in references_of(each)]
+        self._named = {(each.get("id", ""), name) for each, name in named}
+        self._used = {name for each, name in named if each.tag != "tag"}
         self._notices: list[str] = []
 
     def update_references(self) -> list[str]:

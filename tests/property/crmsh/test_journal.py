@@ -96,6 +96,15 @@ def test_local_search_finds_all_references_to_update_for_a_new_object(monkeypatc
         assert outcomes(seed) == found, seed
 
 
+@pytest.mark.parametrize("scope", [working_copy.ObjectScope, lambda index, name, members: None], ids=["local", "full"])
+def test_a_tag_that_only_another_tag_lists_is_updated_for_its_first_constraint(monkeypatch, scope):
+    monkeypatch.setattr(working_copy, "ObjectScope", scope)
+    copy = WorkingCopy.from_bytes(TWO_NODES.encode())
+    for line in ("clone c db", "tag inner db", "tag outer inner", "order o Mandatory: site inner"):
+        copy.enter(line)
+    assert "tag inner now refers to c instead of db" in copy.notices
+
+
 @pytest.mark.parametrize("situation", SITUATIONS)
 def test_resource_status_does_not_depend_on_other_resources_histories(situation):
     def seen(status, name):
