@@ -1,13 +1,12 @@
 """Seeds on the Corosync stack, and checks that the simulated Corosync provides the real one's guarantees."""
 
-import os
 from collections import Counter
 
 import pytest
 
 from heartbeat.corosync.events import GroupChanged, GroupDelivered, RingChanged
 from heartbeat.corosync.messages import Carried
-from lab.simulator.__main__ import failures, fresh, run_many, summary, unreached
+from lab.simulator.__main__ import failures, run_many, summary, unreached
 from lab.simulator.corosync.totem import Totem
 from lab.simulator.corosync.votequorum import WINDOW_MS
 from lab.simulator.network import Network
@@ -15,6 +14,7 @@ from lab.simulator.runner import run_seed
 from lab.simulator.scenario import ON_COROSYNC, CorosyncConf, make, names
 from lab.simulator.world import World
 from tests.seeds import FULL
+from tests.simulation.fresh_seeds import JOBS, run_fresh
 
 pytestmark = pytest.mark.simulation
 
@@ -31,7 +31,7 @@ def test_a_seed_satisfies_all_invariants(number):
 )
 @pytest.mark.timeout(0)
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
-    results = run_many(fresh(2000, ON_COROSYNC) if FULL else ON_COROSYNC[4:100], os.cpu_count() or 2, None)
+    results = run_fresh("corosync", 2000, ON_COROSYNC) if FULL else run_many(ON_COROSYNC[4:100], JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
 

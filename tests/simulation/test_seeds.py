@@ -3,12 +3,11 @@
 import os
 import subprocess
 import sys
-from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 
-from lab.simulator.__main__ import failures, fresh, run_many, summary, unreached
+from lab.simulator.__main__ import failures, run_many, summary, unreached
 from lab.simulator.runner import run_seed
 from lab.simulator.scenario import (
     COMBINED,
@@ -17,9 +16,12 @@ from lab.simulator.scenario import (
     FIRST_WITH_MISBEHAVIOUR,
     FIRST_WITH_ROUTINES,
     FIRST_WITH_WATCHDOGS,
+    SEEDS,
     make,
 )
+from tests.results import FILE_VARIABLE
 from tests.seeds import FULL
+from tests.simulation.fresh_seeds import JOBS, run_fresh
 
 pytestmark = pytest.mark.simulation
 
@@ -48,10 +50,7 @@ def test_a_regression_seed_satisfies_all_invariants(seed: int) -> None:
 @pytest.mark.timeout(0)
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
     """The same ones in every ordinary run; with `--full`, and by `python -m lab.simulator`, fresh ones."""
-    seeds: Iterable[int] = ORDINARY_SEEDS
-    if FULL:
-        seeds = fresh(FULL_SEEDS)
-    results = run_many(seeds, os.cpu_count() or 2, None)
+    results = run_fresh("plain", FULL_SEEDS, range(SEEDS)) if FULL else run_many(ORDINARY_SEEDS, JOBS, None)
     sys.stderr.write(summary(results))
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
@@ -59,10 +58,16 @@ def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
 
 @pytest.mark.timeout(0)
 def test_combined_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
-    seeds = fresh(FULL_SEEDS // 20, COMBINED) if FULL else [COMBINED[each] for each in (4, 11, 12, 14, 29)]
-    results = run_many(seeds, os.cpu_count() or 2, None)
+    seeds = [COMBINED[each] for each in (4, 11, 12, 14, 29)]
+    results = run_fresh("combined", FULL_SEEDS // 20, COMBINED) if FULL else run_many(seeds, JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
+
+
+def test_an_interrupted_full_run_keeps_its_finished_seeds(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv(FILE_VARIABLE, str(tmp_path / "simulation.jsonl"))
+    run_fresh("plain", 1, range(7, 8))
+    assert [result.seed for result in run_fresh("plain", 2, range(8, 9))] == [7, 8]
 
 
 def test_scenarios_meet_the_minimum_difficulty() -> None:
