@@ -127,12 +127,10 @@ def next_step(
         return None
     match step:
         case ExecutionStep.STARTED if is_probe(operation) and changed(operation, started):
-            if started.has_run and not started.ordered_next:
-                return None if may_be_active(outcome.exit_code, outcome.status) else ExecutionStep.ORDERED
-            return None if _may_run(outcome) else ExecutionStep.ORDERED
+            return None if _may_run(started, outcome) else ExecutionStep.ORDERED
         case ExecutionStep.TRY if (outcome.status, outcome.exit_code) == (OperationStatus.DONE, OcfExit.OK):
             return ExecutionStep.LOOK
-        case ExecutionStep.LOOK if _may_run(outcome):
+        case ExecutionStep.LOOK if _may_run(started, outcome):
             return ExecutionStep.STARTED
         case _:
             return None
@@ -192,14 +190,15 @@ def _has_other_parameters(operation: Operation, started: StartParameters) -> boo
     return bool(changed(operation, started))
 
 
-def _may_run(outcome: ExecutionOutcome) -> bool:
-    """Return whether a probe found the resource active or timed out.
+def _may_run(started: StartParameters, outcome: ExecutionOutcome) -> bool:
+    """Return whether a probe with the start parameters shows that the old instance may still be running.
 
-    Other errors do not count, because many agents fail when their parameters are wrong.
+    If the resource has run with these parameters, a failed probe counts: the instance may be half stopped. If it has
+    never run, only a timeout counts, because many agents fail when their parameters are wrong.
     """
-    if outcome.status is OperationStatus.TIMEOUT:
-        return True
-    return reports_active(outcome.exit_code, outcome.status)
+    if started.has_run:
+        return bool(may_be_active(outcome.exit_code, outcome.status))
+    return outcome.status is OperationStatus.TIMEOUT or reports_active(outcome.exit_code, outcome.status)
 
 
 def _shows_parameters(result: Finished) -> bool:

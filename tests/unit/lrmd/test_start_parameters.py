@@ -265,6 +265,16 @@ def test_resource_still_running_after_that_stop_is_stopped_with_start_parameters
     assert node.executor.active_order == ("vip",)
 
 
+def test_half_stopped_resource_is_not_reported_as_stopped_after_a_change_and_a_cleanup() -> None:
+    node = failed_and_cleaned_up()
+    node.run(operation("vip", "monitor", parameters=NEW), 1)
+    assert (node.running, node.told()[-1]) == ({}, "vip monitor DONE 1")
+    node.order(operation("vip", "stop", parameters=NEW))
+    node.end("vip", 0)
+    node.end("vip", 1)
+    assert running(node) == ("stop", OLD)
+
+
 def test_unusable_start_parameters_do_not_block_the_stop() -> None:
     node = failed_and_cleaned_up()
     node.order(operation("vip", "stop", parameters=NEW))
