@@ -72,9 +72,9 @@ class ResourceWatch(Watch):
         if operation.action == "monitor":
             self._overtook.pop((node, operation.resource), None)
         key = operation.transition_key
-        if operation.action == "monitor":
-            # If the parameters have changed, one probe runs with both the old and the new ones.
-            key += f" {sorted(operation.parameters.items())}"
+        if operation.action in ("monitor", "stop"):
+            # If the parameters have changed, one probe or stop can run with both the old and the new ones.
+            key += f" {operation.action} {sorted(operation.parameters.items())}"
             if follows_reload and (node, operation.transition_key) in self._performed:
                 key += " after the reload"  # A reload includes one probe before it and one after it.
         if operation.interval_ms:

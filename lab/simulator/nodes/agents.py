@@ -373,14 +373,20 @@ class SimulatedResources:
         The DC learns of a local stop only if the node has joined it. Otherwise the node reports its state in the next
         join.
         """
-        was_active = self.active.pop(operation.resource, None) is not None
-        self._machine.resource_changed(operation.resource)
-        if was_active and (operation.resource in self.held or not self._matches_start(operation)):
-            self._left_behind.add(operation.resource)
+        resource = operation.resource
+        if resource in self.active and not self._matches_start(operation):
+            self._left_behind.add(resource)  # It stays in `active`, where an operation with its parameters finds it.
             return
+        was_active = self.active.pop(resource, None) is not None
+        self._machine.resource_changed(resource)
+        if was_active and resource in self.held:
+            self._left_behind.add(resource)
+            return
+        if was_active:
+            self._left_behind.discard(resource)
         state = self._machine.controller_state()
         heard = is_ordered(operation) or (state is not None and bool(state.dc))
-        self._stopped(operation.resource, heard=heard)
+        self._stopped(resource, heard=heard)
 
     def _stopped(self, resource: str, *, heard: bool) -> None:
         """Record that a resource has stopped, together with any resources inside it."""
