@@ -163,7 +163,8 @@ class Requests:
         node = self._any_host()
         asked = self._rng.choice([each for each in self._cluster.machines.values() if each.name != node])
         step = partial(self._clients.ask, lambda number: Fence(number, node, "reboot"), at=asked)
-        return Procedure(f"fence {node}", [step] * self._cluster.all_machines[node].powered, self._on(node), node)
+        interrupts = self._instances if self._quorum_needs(node) else self._on(node)
+        return Procedure(f"fence {node}", [step] * self._cluster.all_machines[node].powered, interrupts, node)
 
     def switchover(self) -> Procedure:
         """Give the host of an unpromoted instance the best promotion score."""
@@ -224,6 +225,13 @@ class Requests:
         return Procedure(kind, [step], on_members, invariant=Invariant.CONNECTION_FAILOVER)
 
     # ----------------------------------------------------------------------------------------------------------------
+
+    def _quorum_needs(self, node: str) -> bool:
+        """Return whether the node is the `auto_tie_breaker` of two, so that the other has no quorum without it."""
+        conf, nodes = self._scenario.corosync, self._scenario.nodes
+        if conf is None or not conf.auto_tie_breaker or len(nodes) != 2:
+            return False
+        return node == nodes[conf.node_ids.index(min(conf.node_ids))]
 
     def _renaming(self, old: str, parts: list[str]) -> Procedure:
         new = old.removeprefix(RENAMED) if old.startswith(RENAMED) else RENAMED + old
