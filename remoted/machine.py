@@ -83,7 +83,9 @@ class _Owner:
     silence_ms: int
     heard_at: Milliseconds
     backlog_until: int = 0
-    """Beats before this time may have waited in a buffer, and do not prove that the owner is still there."""
+    """Messages before this time may have waited in a buffer, and do not prove that the owner is still there."""
+    backlog_report: int = 0
+    """The number of the last state report before the silence. A request that names a later report is recent."""
     joined: bool = False
     """Whether the owner has been sent the latest state."""
     knows_lease: bool = False
@@ -181,7 +183,7 @@ class RemoteMachine:
             self._claimed(event.link, message)
         elif owner is not None and owner.link == event.link:
             if self._now > owner.heard_at + owner.silence_ms:
-                owner.backlog_until = self._now + BACKLOG_MS
+                owner.backlog_until, owner.backlog_report = self._now + BACKLOG_MS, self._number
             owner.heard_at = self._now
             match message:
                 case Beat():
@@ -189,7 +191,8 @@ class RemoteMachine:
                 case TellState():
                     self._ask_for_state()
                 case Ordered(join, order):
-                    self._on_request(order, current=join == (self._incarnation, self._number))
+                    delayed = join[1] <= owner.backlog_report and self._now < owner.backlog_until
+                    self._on_request(order, current=join == (self._incarnation, self._number), delayed=delayed)
                 case Release():
                     self._released()
 
@@ -241,11 +244,14 @@ class RemoteMachine:
         if self._stopping and beat.in_maintenance:
             self._end(leave_running=True)
 
-    def _on_request(self, order: ToMachine, *, current: bool) -> None:
+    def _on_request(self, order: ToMachine, *, current: bool, delayed: bool) -> None:
         """Handle a request from the DC on a remote node.
 
         A request to run an action is dropped if it was issued before this node last joined the cluster, because the DC
         already treats that action as failed.
+
+        A request that follows a silence is dropped too, because the DC may have given up on it long ago. The node joins
+        again, so that a DC that is still waiting for the action plans it again.
         """
         if isinstance(order, Recorded):
             if current:
@@ -255,6 +261,10 @@ class RemoteMachine:
         elif isinstance(order, StartStateSettled):
             if current:
                 self._start_state = ""
+        elif current and delayed:
+            text = f"dropped the requests from {self.owner} that arrived after a connection timeout; joining again"
+            self._note("warning", "owner.delayed", text)
+            self._ask_for_state()
         elif current:
             if self._start_state and isinstance(order, Order) and order.operation.action == "start":
                 self._abandon_start_state()

@@ -15,11 +15,11 @@ LIVE = '<meta_attributes id="vm-meta"><nvpair id="vm-live" name="allow-migrate" 
 ROUTES = [("a", "r1"), ("r1", "a"), ("r1", "r2"), ("r2", "r1")]
 
 
-def running_on(source, migration_ms=3000):
+def running_on(source, migration_ms=3000, *, fencing=True):
     """Return a cluster in which `vm` runs on `source`, and member c holds both connections."""
     homes = {"vm": source, "r1": "c", "r2": "c"}
     places = "".join(f'<rsc_location id="{r}-home" rsc="{r}" node="{n}" score="100"/>' for r, n in homes.items())
-    text = cib(REMOTES).replace(
+    text = cib(REMOTES, fencing=fencing).replace(
         "</resources><constraints>", f"{primitive('vm', LIVE)}</resources><constraints>{places}"
     )
     stage = Stage(*MEMBERS, cib=text, remotes=REMOTES)
@@ -132,3 +132,33 @@ def test_a_target_that_was_stopped_without_quorum_is_checked_again():
     stage.run(30_000)
 
     assert (stage.where("vm"), stage.violations) == (["a"], [])
+
+
+def test_a_stalled_source_does_not_begin_a_migration_that_the_dc_gave_up():
+    stage = running_on("r1", fencing=False)
+    daemon = stage.remotes["r1"].daemon
+    daemon.stall()
+    stage.clients.prefer("vm", "b")
+    stage.run_until(lambda: any("vm_migrate_to_0" in each for each in stage.told("order")))
+    stage.run(7000)
+    stage.clients.prefer("vm", "r1")
+    stage.run(1000)
+
+    daemon.go_on()
+    stage.run(30_000)
+
+    assert "migrate_to r1" not in operations(stage)
+    assert (stage.where("vm"), stage.violations) == (["r1"], [])
+
+
+def test_a_dropped_request_is_planned_again_if_the_owner_is_still_connected():
+    stage = running_on("r1")
+    daemon = stage.remotes["r1"].daemon
+    daemon.stall()
+    stage.clients.prefer("vm", "b")
+    stage.run(2200)
+
+    daemon.go_on()
+
+    assert_migrated_live(stage, "r1", "b")
+    assert (len(stage.told("owner.delayed")), stage.told("remote.sought")) == (1, [])

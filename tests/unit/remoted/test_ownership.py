@@ -107,6 +107,20 @@ def test_requests_require_the_owner_and_the_newest_state():
     assert machine.takes(1, newer)
 
 
+@pytest.mark.parametrize("beats_first", [0, 3])
+def test_requests_that_follow_a_silence_are_dropped_and_the_node_joins_again(beats_first):
+    machine = Played()
+    machine.now = SILENCE + 1
+    for _ in range(beats_first):
+        machine.say(1, beat())
+
+    assert not machine.takes(1, machine.state)
+    (newer,) = machine.told(1)
+    assert not machine.takes(1, machine.state)
+    assert machine.told(1) == []
+    assert machine.takes(1, newer)
+
+
 def test_next_owner_receives_in_flight_operations():
     machine = Played()
     machine.core.handle(FromMember(1, Ordered((7, machine.state.number), START)), 0)
