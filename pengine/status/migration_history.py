@@ -87,6 +87,11 @@ class _Migration:
         return not (self.since or failed or _latest_entry(self.target_entries).task == "migrate_to")
 
     @property
+    def awaits_target(self) -> bool:
+        """Whether the `migrate_to` is the source's last operation, and the target has reported no result since."""
+        return not (self.since or self.resolved) and (self.arrival is None or self.arrival.status == _PENDING)
+
+    @property
     def target_is_known(self) -> bool:
         """Whether the migration's target node has any completed operation result for the resource."""
         return any(each.rc != _RC_UNKNOWN for each in self.target_entries)
@@ -98,6 +103,8 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
         return
     journey = _Migration(cluster, resource, node, entry)
     _wait_for_held_target(cluster, resource, journey)
+    if journey.target is not None and journey.awaits_target and _is_unfenced(cluster, journey.target):
+        _wait_for_unfenced_target(cluster, resource, journey.target)
     arrival, target = journey.arrival, journey.target
     if arrival is not None and _is_done(arrival) and all(_is_being_stopped(each) for each in journey.since):
         _dangle(resource, node)
@@ -132,6 +139,8 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
     resource.found.orig_role = STARTED
     journey = _Migration(cluster, resource, node, entry)
     _wait_for_held_target(cluster, resource, journey)
+    if journey.target is not None and journey.awaits_target and _is_unfenced(cluster, journey.target):
+        _wait_for_unfenced_target(cluster, resource, journey.target)
     if not journey.since:
         _record_lost_target(cluster, resource, journey)
     if journey.since and journey.resolved is None:
@@ -317,6 +326,53 @@ def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migrat
         resource.managed = False
         cluster.note(
             f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there",
+            topic=state_topic(resource.id),
+        )
+
+
+def wait_for_unfenced_targets(cluster: Cluster) -> None:
+    """Prevent the recovery of each resource that a lost member was expecting by live migration, without fencing.
+
+    The target's history still shows the migration after the source has stopped the resource or lost its history. A
+    resource that runs elsewhere without a failure did not migrate, and stays managed.
+    """
+    for target in (node for node in cluster.nodes if _is_unfenced(cluster, node)):
+        for listing in cluster.listings.get(target.name_lower, ()):
+            for history in listing:
+                resource = cluster.by_id.get(history.id)
+                if resource is None or (resource.found.running_on and not resource.found.failed):
+                    continue
+                if _expects_arrival(history.entries):
+                    _wait_for_unfenced_target(cluster, resource, target)
+
+
+def _expects_arrival(entries: Entries) -> bool:
+    """Return whether a node's history names an incoming live migration whose outcome the node has not reported."""
+    if not entries or any(each.task == "migrate_from" and _is_done(each) for each in entries):
+        return False
+    last = _latest_entry(entries)
+    return bool(last.migrate_source) and last.task != "migrate_to" and (last.status == _PENDING or _shows_stopped(last))
+
+
+def _is_unfenced(cluster: Cluster, node: Node) -> bool:
+    """Return whether a node is a lost member whose resources this partition would recover without fencing it."""
+    if cluster.options.fencing_enabled or not cluster.state.as_run or node.is_remote_kind:
+        return False
+    return node.may_be_partitioned and (cluster.quorate or cluster.quorum_policy in ("ignore", "freeze"))
+
+
+def _wait_for_unfenced_target(cluster: Cluster, resource: Resource, target: Node) -> None:
+    """Treat a resource as unmanaged, because it may have migrated live to the lost member `target`.
+
+    An isolated member stops its resources when it loses quorum, but the resource may have arrived after that stop.
+    Waiting for `stop-grace` therefore proves nothing.
+    """
+    if resource.managed and not resource.is_connection:
+        resource.managed = False
+        cluster.note(
+            f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there "
+            f"and fencing is disabled. If you are sure that {target.name} is powered off, run: "
+            f"stonith_admin --confirm={target.name}",
             topic=state_topic(resource.id),
         )
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pengine.constants import STARTED, STOPPED
 from pengine.document.cluster_state import NodeStatus
-from pengine.status.migration_history import resolve_possible_arrivals
+from pengine.status.migration_history import resolve_possible_arrivals, wait_for_unfenced_targets
 from pengine.status.node_states import read_node_state, read_remote_attributes, update_remote_state
 from pengine.status.operation_history import read_resource_history
 from pengine.working_set.action_creation import fence_node, request_task
@@ -37,6 +37,7 @@ def read_status(cluster: Cluster) -> None:
             _history_pass(cluster, everything=False, also=node)
     _history_pass(cluster, everything=cluster.options.fencing_enabled)
     resolve_possible_arrivals(cluster)
+    wait_for_unfenced_targets(cluster)
     _stop_failed_containers(cluster)
     _finish_remote_nodes(cluster)
 

@@ -1,0 +1,149 @@
+"""Live migration without fencing, when the target is cut off and stops its resources before the guest arrives."""
+
+import pytest
+
+from cib.requests import Request
+from crmd.messages import ApplyCib, CleanupResource, ConfirmFenced
+from lab.simulator.nodes.agents import AgentFault
+from lab.simulator.nodes.hypervisor import ARRIVES, STAYS
+from tests.simulation.test_remote_migration import operations, running_on
+from tests.simulation.test_remote_nodes import MEMBERS
+
+pytestmark = pytest.mark.simulation
+
+SOURCES = ["a", "r1"]
+NOT_LIVE = b'<nvpair id="vm-live" value="false"/>'
+
+
+def depart(source, failure=""):
+    stage = running_on(source, fencing=False)
+    if failure:
+        stage.all_machines[source].resources.faults["vm", "migrate_to"] = AgentFault(failure, 1)
+    stage.clients.prefer("vm", "b")
+    stage.run_until(lambda: operations(stage))
+    return stage
+
+
+def isolate_target(stage, detect_ms=0):
+    stage.cut_messages = lambda sender, to: "b" in (sender, to)
+    stage.install("b", lost=("a", "c"))
+    stage.at(detect_ms, lambda: stage.install("a", "c", lost=("b",)))
+
+
+def heal(stage):
+    stage.cut_messages = lambda _sender, _to: False
+    stage.install(*MEMBERS)
+    stage.run(20_000)
+
+
+@pytest.mark.parametrize("detect_ms", [0, 4000], ids=["noticed-before-the-arrival", "noticed-after-it"])
+@pytest.mark.parametrize("failure", ["", ARRIVES])
+@pytest.mark.parametrize("source", SOURCES)
+def test_guest_is_not_started_until_the_isolated_target_returns(source, failure, detect_ms):
+    stage = depart(source, failure)
+    isolate_target(stage, detect_ms)
+
+    stage.run(30_000)
+    assert (stage.where("vm"), stage.started("vm")) == (["b"], 0)
+
+    heal(stage)
+    assert (len(stage.where("vm")), stage.violations) == (1, [])
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_guest_is_not_started_if_its_stop_never_reached_the_target(source):
+    stage = depart(source)
+    stage.clients.ban("vm", "b")
+    stage.run(1000)
+    isolate_target(stage, detect_ms=4000)
+
+    stage.run(30_000)
+
+    assert (stage.where("vm"), stage.started("vm")) == (["b"], 0)
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_guest_is_not_started_after_the_target_history_is_lost(source):
+    stage = depart(source)
+    isolate_target(stage)
+    stage.run(10_000)
+    stage.kill_controller("a")
+    stage.kill_controller("c")
+
+    stage.run(30_000)
+
+    assert (stage.where("vm"), stage.started("vm")) == (["b"], 0)
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_confirming_that_the_target_is_down_restarts_the_guest(source):
+    stage = depart(source)
+    isolate_target(stage)
+    stage.run(10_000)
+    stage.power_cut("b")
+    assert "stonith_admin --confirm=b" in str(stage.state("a"))
+
+    stage.ask("a", ConfirmFenced(1, "b"))
+    stage.run(10_000)
+
+    assert (len(stage.where("vm")), stage.violations) == (1, [])
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_guest_is_not_started_after_a_refresh(source):
+    stage = depart(source)
+    isolate_target(stage)
+    stage.run(10_000)
+
+    stage.ask("a", CleanupResource(1, "vm", "", refresh=True))
+    stage.run(30_000)
+
+    assert (stage.where("vm"), stage.started("vm")) == (["b"], 0)
+
+
+def test_guest_that_never_left_keeps_running():
+    stage = depart("a", STAYS)
+    stage.crash_and_view("b")
+
+    stage.run(30_000)
+
+    assert (stage.where("vm"), operations(stage)) == (["a"], ["migrate_to a"])
+
+
+def test_source_that_loses_quorum_still_stops_the_guest():
+    stage = depart("a", STAYS)
+    stage.crash_and_view("b")
+    stage.run(10_000)
+    stage.crash_and_view("c")
+
+    stage.run(10_000)
+
+    assert stage.where("vm") == []
+
+
+def test_source_that_shuts_down_records_the_guest_as_left_running():
+    stage = depart("a", STAYS)
+    stage.crash_and_view("b")
+    stage.run(10_000)
+
+    stage.stop_node("a")
+    stage.run_until(lambda: not stage.machines["a"].powered)
+
+    assert [each.rpartition(": ")[2] for each in stage.told("leave.running")] == ["vm"]
+
+
+@pytest.mark.parametrize("is_stopping", [False, True])
+def test_guest_fails_over_if_the_target_is_lost_after_the_migration(is_stopping):
+    stage = depart("a")
+    stage.run_until(lambda: "stop a" in operations(stage))
+    if is_stopping:
+        stage.results["b", "vm", "stop"] = (-1, 10_000)
+        stage.ask("a", ApplyCib(1, (Request("modify", section="resources", xml=NOT_LIVE),)))
+        stage.clients.prefer("vm", "a")
+        stage.run_until(lambda: "stop b" in operations(stage))
+        stage.run(3000)
+    stage.crash_and_view("b")
+
+    stage.run(10_000)
+
+    assert len(stage.where("vm")) == 1
