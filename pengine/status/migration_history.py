@@ -268,6 +268,8 @@ def resolve_possible_arrivals(cluster: Cluster) -> None:
             continue
         if found.running_on and _waits_for_source(cluster, resource, name, target):
             continue
+        if not (resource.managed or cluster.options.fencing_enabled) and may_be_sending(cluster, name):
+            continue  # A probe would prove nothing, and would replace the record of the migration.
         source_unknown = source is not None and _is_up(cluster, source) and source.index not in found.known_on
         only_lost = bool(found.running_on) and all(is_lost(cluster, node) for node in found.running_on)
         is_elsewhere = bool(found.running_on or source_unknown) and not (only_lost or target.shutdown)

@@ -218,3 +218,11 @@ def test_a_target_that_has_left_after_an_early_stop_is_fenced_before_a_start(sou
 
     assert [each.node_name for each in fencings] == fenced
     assert all(any(fencing.id in before[each] | {each} for each in before[start]) for fencing in fencings)
+
+
+@pytest.mark.parametrize(("state", "planned"), [("lost", {}), ("offline", {"monitor": None})])
+def test_without_fencing_an_unmanaged_guest_is_not_probed_while_it_may_still_arrive(state, planned) -> None:
+    """The probe would replace the only record of the migration."""
+    options = "option stonith-enabled=false\noption maintenance-mode=true"
+    target = f"monitor 7 migrate_source=n1 migrate_target=n2\n{options}"
+    assert on_target(quorum="no", state=state, last="start", target=target) == planned
