@@ -22,6 +22,7 @@ from pengine.constants import (
 )
 from pengine.placement.clone_instances import sort_by_number
 from pengine.placement.node_ranking import assigned_nodes
+from pengine.status.stale_bundle_connections import is_stale_connection
 from pengine.transition.bundle_orderings import order_replica_probes
 from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
 from pengine.transition.unfencing import order_after_unfencing
@@ -201,7 +202,8 @@ def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
         stop = operation_key(guest.id, "stop")
         request_ordering(cluster, guest, stop, None, top, start, None, ORDERED)
         return False
-    return node.online
+    # The probe waits for the restart of a stale connection, which is impossible while the connection is unmanaged.
+    return node.online and (connection.managed or not is_stale_connection(cluster, connection))
 
 
 def _create_probe(cluster: Cluster, resource: Resource, node: Node) -> None:

@@ -27,6 +27,7 @@ from pengine.constants import (
     UNPROMOTED,
 )
 from pengine.status.resource_state import current_node, is_multiply_active
+from pengine.status.stale_bundle_connections import is_stale_connection
 from pengine.transition.clone_notifications import add_notifications
 from pengine.transition.history_cleanup import schedule_cleanup
 from pengine.transition.live_migration import add_migration_actions, may_migrate
@@ -278,7 +279,7 @@ class _PrimitivePlan:
                 self.need_stop = True
             elif resource.placement.next_role == PROMOTED:
                 self.need_promote = True
-        elif resource.found.blocked:
+        elif resource.found.blocked or is_stale_connection(self.cluster, resource):
             self.need_stop = True
         elif (
             resource.found.orig_role > STARTED and self.current is not None and resource.placement.assigned is not None
