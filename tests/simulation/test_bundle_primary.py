@@ -6,6 +6,8 @@ from itertools import product
 import pytest
 
 from cib.requests import Request
+from cib.typed_views.status_view import node_history, remote_state
+from crmd.dc.remote.action_routing import Routes
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.scenario import primitive
 from lab.simulator.scripted_cluster import DEVICE, Stage
@@ -372,6 +374,31 @@ def test_a_replacement_starts_after_the_removed_resource_has_stopped(change):
         assert set(site.active()) == expected
         assert [name for action, name, _ in site.operations if action == "stop" and name in expected] == []
         assert (site.told("result.failed"), site.fence_log) == ([], [])
+
+
+def renamed_bundle():
+    site = Site(bundle(network=""))
+    site.replace("resources", bundle(name="other", network=""))
+    site.run(5000)
+    assert site.primaries() == ["b"]
+    return site
+
+
+def test_the_nodes_of_a_deleted_bundle_end_with_their_containers():
+    document = renamed_bundle().controller("a").document
+
+    assert (remote_state(document, "base-0").host, node_history(document, "base-0")) == ("", ())
+
+
+def test_a_node_that_a_deleted_bundle_left_in_the_status_does_not_block_a_failover(monkeypatch):
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(Routes, "_ended_with", lambda *_: [])
+        site = renamed_bundle()
+
+    site.crash_and_view("b")
+    site.run(5000)
+
+    assert site.primaries() == ["c"]
 
 
 def test_a_leftover_history_on_a_host_does_not_restart_the_replicas():

@@ -29,7 +29,7 @@ from crmd.recorded.remote_connection_results import (
 )
 from crmd.recorded.remote_node_states import Container, state_of
 from lrmd.messages import Finished, OcfExit, Operation, ResourceTable
-from pengine.graph import BUNDLE_HOST, BUNDLE_PART
+from pengine.graph import BUNDLE_HOST
 
 _NO_SESSION = Session()
 
@@ -169,7 +169,9 @@ class Routes:
         """
         operation = result.operation
         if operation.agent != CONNECTION:
-            return self._ended_with(Container(member, operation.resource)) if _has_stopped_a_part(result) else []
+            # Any stop may be a container's, because the operations of a deleted bundle have no bundle attributes.
+            has_stopped = operation.action == "stop" and result.succeeded
+            return self._ended_with(Container(member, operation.resource)) if has_stopped else []
         node, told = operation.resource, connection_outcome(result)
         if is_of_bundle(operation):
             is_found = operation.action == "monitor" and not operation.interval_ms and self.container(node) is None
@@ -226,11 +228,6 @@ class Routes:
             requests += self._cib.set_transient(excluded, fail_count_name(node, "start", 0), "INFINITY")
             requests += self._cib.set_transient(excluded, last_failure_name(node, "start", 0), str(self._cib.wall))
         return requests
-
-
-def _has_stopped_a_part(result: Finished) -> bool:
-    """Return whether a result shows that a bundle's container or IP address resource was stopped."""
-    return result.operation.action == "stop" and result.succeeded and BUNDLE_PART in result.operation.meta
 
 
 def _container_of(connection: Operation) -> Container:

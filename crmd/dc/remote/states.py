@@ -256,7 +256,7 @@ def _possibly_active(state: State, facts: Facts, history: History) -> frozenset[
         # This state can last indefinitely, and the scheduler already protects the resources that the history shows.
         return unrecorded if facts.kind is Kind.REMOTE else frozenset()
     if facts.kind is Kind.BUNDLE:
-        return history.recorded
+        return history.active if facts.presence is Presence.DOWN else history.recorded
     if facts.presence is Presence.DOWN:
         return frozenset()
     if session.orders_known or facts.in_maintenance:
