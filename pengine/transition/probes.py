@@ -53,7 +53,7 @@ def schedule_probes(cluster: Cluster) -> None:
 def _is_unseen_guest(cluster: Cluster, node: Node) -> bool:
     """Return whether a guest node may be running although the status has no record of it."""
     launcher = node.connection.launcher if node.connection is not None else None
-    if not cluster.state.as_run or launcher is None or launcher.top().kind == BUNDLE:
+    if not cluster.state.as_run or launcher is None:
         return False
     if node.may_run_something or node.is_known_down:
         return False
