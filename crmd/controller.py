@@ -440,8 +440,9 @@ class Controller:
             case SendToMembers(to, message):
                 self._send(to, message)
             case TellDc(message):
-                if self.dc:
-                    self._send((self.dc,), message)
+                # A reply is never resent, and the join request may already have listed its operation as running.
+                if to_dc := (member.follower.term.dc if isinstance(message, OrderDone) else self.dc):
+                    self._send((to_dc,), message)
             case Happened(happened):
                 self._input(happened)
             case RoundBegan() | WonElection() | LostElection() | VotedLate():

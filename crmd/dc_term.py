@@ -320,8 +320,7 @@ class DcTerm:
             case ForwardAnswer(number):
                 dc.register.on_confirmation(sender, number, now)
             case OfRemote():
-                if (done := dc.remotes.joins.receive(sender, message, now)) is not None:
-                    dc.on_action_reply(message.node, done, now)
+                dc.on_remote_message(sender, message, now)
             case FilesAnswer(term, taken):
                 if term == dc.term:
                     dc.clients.files.on_reply(sender, taken, now)

@@ -53,6 +53,7 @@ from crmd.peer_messages import (
     FetchCib,
     JoinAck,
     JoinRequest,
+    OfRemote,
     OrderDone,
     Results,
     Term,
@@ -279,6 +280,11 @@ class Coordinator:
         self.clients.reloads.on_action_reply(sender, message)
         if not self.clients.on_action_reply(message):
             self.execution.on_action_reply(sender, message, now)
+
+    def on_remote_message(self, member: str, relayed: OfRemote, now: Milliseconds) -> None:
+        """Handle a message from a remote node that `member` has relayed."""
+        if (done := self.remotes.joins.receive(member, relayed, now)) is not None:
+            self.on_action_reply(relayed.node, done, now)
 
     def peer(self, name: str, peer_state: PeerState, state: State, now: Milliseconds) -> None:
         """Handle a change in the state of a member's controller process."""
@@ -518,7 +524,8 @@ class Coordinator:
         own = self._me.name not in self.recorded_members()
         self.execution.disturbed_at = None  # All members have reported, so skip transition-delay.
         self.register.record(self._quorum, self._left, now)
-        self.remotes.joins.members_recorded(now)
+        for member, relayed in self.remotes.joins.members_recorded(now):
+            self.on_remote_message(member, relayed, now)
         return own
 
     def record_watchdog_fencing(self, now: Milliseconds) -> None:

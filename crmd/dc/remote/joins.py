@@ -74,14 +74,14 @@ class RemoteJoins:
         for node in connections:
             self._routes.expect_join(node, member)
 
-    def members_recorded(self, now: Milliseconds) -> None:
-        """Process the messages from remote nodes that were deferred until the cluster members' states were in
-        the CIB.
+    def members_recorded(self, now: Milliseconds) -> list[tuple[str, OfRemote]]:
+        """Return the messages from remote nodes that were deferred until the cluster members' states were in the CIB.
+
+        Each comes with the member that relayed it.
         """
         early, self._early = self._early, []
-        for member, message in early:
-            self.receive(member, message, now)
         self.wait_until = Milliseconds(now + JOINS_MS)
+        return early
 
     def receive(self, member: str, relayed: OfRemote, now: Milliseconds) -> OrderDone | None:
         """Handle a message from a remote node that `member` has relayed to the DC.
