@@ -139,11 +139,11 @@ def whole_number(text: str) -> int:
     Python's `int` rejects more than 4,300 digits, so the excess digits of a very long number are dropped. The result is
     still large enough to exceed any limit that a caller checks.
     """
+    text = text.strip()  # `int` rejects some characters that `str.isspace` accepts.
     if len(text) <= _DIGITS_MAX:
         return int(text)
-    unsigned = text.strip().lstrip("+-").lstrip("0")
-    number = int(unsigned[:_DIGITS_MAX] or "0")
-    return -number if text.strip().startswith("-") else number
+    number = int(text.lstrip("+-").lstrip("0")[:_DIGITS_MAX] or "0")
+    return -number if text.startswith("-") else number
 
 
 def _integer_end(text: str) -> int:
