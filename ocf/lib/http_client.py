@@ -13,8 +13,9 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-_URL = re.compile(r"(https?)://(?:([^@/?#]*)@)?(\[[^\]]+\]|[^:/?#]*)(?::(\d+))?([/?][^#]*)?(?:#.*)?", re.IGNORECASE)
+_URL = re.compile(r"(https?)://(?:([^@/?#]*)@)?(\[[^\]]+\]|[^:/?#]*)(?::(\d{1,5}))?([/?][^#]*)?(?:#.*)?", re.IGNORECASE)
 _STATUS = re.compile(rb"HTTP/\d\.\d (\d{3})")
+_PORT_MAX = 65_535
 _PORTS = {"http": 80, "https": 443}
 _PAGE_BYTES = 4 * 1024 * 1024
 _REDIRECTIONS = 5
@@ -53,7 +54,7 @@ class Url:
 def read_url(text: str) -> Url:
     """Parse an http or https URL. Raise PageError for anything else."""
     found = _URL.fullmatch(text)
-    if found is None or not found[3] or any(each.isspace() for each in text):
+    if found is None or not found[3] or int(found[4] or 0) > _PORT_MAX or any(each.isspace() for each in text):
         raise PageError(f"{text!r} is not a URL: expected http://HOST[:PORT]/PATH")
     scheme = found[1].lower()
     path = found[5] or "/"
