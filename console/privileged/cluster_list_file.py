@@ -53,6 +53,8 @@ def _cluster(place: str, words: list[str], directory: Path) -> OtherCluster:
         raise ValueError(f"{place}: the second field must contain 1 to {ADDRESSES_MAX} URLs: {_EXPECTED}")
     if not (words[2].isascii() and words[2].isprintable()):
         raise ValueError(f"{place}: the third field is not a valid token: {_EXPECTED}")
+    if not words[-1].isprintable():
+        raise ValueError(f"{place}: the fourth field is not a valid file name: {_EXPECTED}")
     try:
         authority = (directory / words[3]).read_text(errors="replace") if words[3:] else ""
     except OSError as error:
