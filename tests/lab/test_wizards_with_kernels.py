@@ -82,11 +82,13 @@ def is_whole(site: EmulatedSite, on: str) -> None:
 
 
 def hang(site: EmulatedSite) -> None:
-    site.do("systemctl kill --signal STOP heartbeat", "node1")
+    # An emulated machine can reboot within sbd's msgwait. node1 would then rejoin in time to be promoted again.
+    site.do("SYSTEMCTL_SKIP_SYSV=1 systemctl disable heartbeat; sync; systemctl kill --signal STOP heartbeat", "node1")
     has_everything(site, "node2", "first\n")
     site.do("echo second >>/srv/data/file; sync /srv/data/file", "node2")
     assert "crm-fence-peer.sh" in site.do("journalctl --grep 'INFO.*constraint'", "node2")
     site["node1"].wait_boot(2)
+    site.do("until [ -S /run/systemd/private ]; do sleep 1; done; systemctl start heartbeat", "node1")
     is_whole(site, "node2")
 
 
