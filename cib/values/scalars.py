@@ -294,7 +294,7 @@ def node_name_key(name: str) -> tuple[tuple[int, int, int], ...]:
             end = position + 1
             while end < len(lowered) and "0" <= lowered[end] <= "9":
                 end += 1
-            key.append((ord("0"), int(lowered[position:end]), end - position))
+            key.append((ord("0"), whole_number(lowered[position:end]), end - position))
             position = end
         else:
             key.append((ord(character), 0, 0))

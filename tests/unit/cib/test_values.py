@@ -11,6 +11,7 @@ from cib.values.scalars import (
     interval_ms_or,
     is_name,
     leading_integer,
+    node_name_key,
     parse_score,
     readable_interval,
 )
@@ -81,3 +82,7 @@ def test_numbers_beyond_the_python_digit_limit_count_as_very_large() -> None:
     assert interval_ms_or(f"{digits}s") > 10**900
     assert leading_integer("0" * 5_000 + "7") == 7
     assert parse_instant("1970-01-01 01:" + "0" * 5_000) == 3_600
+
+
+def test_a_node_name_with_thousands_of_digits_sorts_last() -> None:
+    assert sorted(["n" + "9" * 5000, "n10", "n2"], key=node_name_key)[:2] == ["n2", "n10"]
