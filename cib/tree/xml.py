@@ -241,6 +241,14 @@ def add_element(parent: Element, name: str, attributes: Mapping[str, str] | None
     return etree.SubElement(parent, name, {**attributes, **more} if attributes else more)
 
 
+def is_attribute_name(name: str) -> bool:
+    """Return whether `name` is a valid name for an XML attribute without a namespace."""
+    try:
+        return etree.QName(name).localname == name
+    except ValueError:
+        return False
+
+
 def make_comment(text: str) -> Element:
     """Create an XML comment from arbitrary text, escaping forbidden sequences. See `text_of_comment`."""
     allowed = _FORBIDDEN.sub("\ufffd", text).replace("--", f"-{_DASH}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 
 from cib.requests import Request
-from cib.tree.xml import Element
+from cib.tree.xml import Element, is_attribute_name
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend, BackendError
@@ -20,6 +20,10 @@ def change_ticket(
     `root` is the current CIB. Granting or revoking the ticket raises ActionError unless `force` is set, because this
     cluster cannot check which other site holds it.
     """
+    for attribute in wanted:
+        if not is_attribute_name(attribute):
+            text = f"Invalid ticket attribute name '{attribute}': expected an XML name, such as 'owner'"
+            raise ActionError(exit_codes.USAGE, text)
     if not force:
         if TicketAttributes(name, wanted).granted:
             raise _forbidden(_granting(name))

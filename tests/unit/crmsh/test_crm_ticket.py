@@ -71,3 +71,11 @@ def test_attributes_of_a_ticket_are_set_and_deleted_in_one_step(cib: Path, capsy
     assert capsys.readouterr().out == "nobody\n"
     assert crm_ticket.main(["-t", "A", "-C"]) == 0
     assert '<ticket_state id="A"' not in cib.read_text()
+
+
+@pytest.mark.parametrize("name", ["..", "two words", "{space}name", "a:b", ""])
+def test_an_invalid_attribute_name_is_rejected(cib: Path, capsys: Captured, name: str) -> None:
+    before = cib.read_bytes()
+    assert crm_ticket.main(["-t", "A", "-S", name, "-v", "1"]) == 64
+    assert f"Invalid ticket attribute name '{name}'" in capsys.readouterr().err
+    assert cib.read_bytes() == before
