@@ -5,6 +5,8 @@ Source: Pacemaker's patchsets of format 2. `to_xml` and `from_xml` are compatibl
 
 from __future__ import annotations
 
+import sys
+
 import msgspec
 
 from cib.errors import InvalidRequestError, PatchError
@@ -198,7 +200,8 @@ def _read_change(change: Element) -> Change:
 def _read_position(change: Element) -> int:
     text = change.get("position")
     try:
-        return int(text) if text is not None else -1
+        # A position that is negative or past the last child means the end.
+        return max(-1, min(int(text), sys.maxsize)) if text is not None else -1
     except ValueError as error:
         raise PatchError(f"patch: position '{text}' is not a number") from error
 
