@@ -33,6 +33,7 @@ def test_timings_of_deleted_resources_are_dropped(tmp_path):
         )
         running = asyncio.create_task(tracker.run())
         async with asyncio.timeout(30):
+            # The tracker writes the file in a thread and signals nothing, so there is no event to wait for.
             while not running.done() and files.starts().operations[-1].resource != "vip":  # noqa: ASYNC110
                 await asyncio.sleep(0.01)
         running.cancel()
