@@ -137,6 +137,8 @@ class _Estimator:
         return self._tokens[self._at][0]
 
     def _consume(self) -> str:
+        if self._kind() == "end":
+            raise NotEstimated("the expression is incomplete")
         word = self._next()
         self._at += 1
         return word

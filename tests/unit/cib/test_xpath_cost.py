@@ -60,7 +60,7 @@ def test_quadratic_queries_are_costly_in_a_large_document(expression: str) -> No
 NOT_UNDERSTOOD = ("//a[", "//a[nobody(1)]", "//a[$x]", "'", "//a" + "[1]" * 5000, "(" * 3000, "//a b")
 
 
-@pytest.mark.parametrize("expression", NOT_UNDERSTOOD)
+@pytest.mark.parametrize("expression", [*NOT_UNDERSTOOD, "*::", "//a/ancestor::", "//a[self::"])
 def test_unrecognised_syntax_counts_as_costly(expression: str) -> None:
     assert is_costly(expression, lambda: 10)
 
