@@ -38,6 +38,8 @@ BUSY_OPEN_MS = 300_000
 
 Otherwise the open incidents of a cluster that never rests would grow without limit.
 """
+BUSY_OPEN_MAX = 100
+"""At most this many resolved incidents stay open, so that memory use does not depend on the rate of changes."""
 LATE_MS = 2000
 """How far a service report may lag behind the agents. An operation appears in the CIB only after a second."""
 
@@ -410,7 +412,9 @@ class IncidentBuilder:
         else:
             traced_until = min((each.until for each in self.untraced), default=self._changed_at)
             waiting = {id(incident) for _, incident in self._incidents.untraced}
-            over = [each for each in over if id(each) not in waiting and traced_until - each.began > BUSY_OPEN_MS]
+            resolved = [each for each in over if id(each) not in waiting]
+            over = resolved[:-BUSY_OPEN_MAX]
+            over += [each for each in resolved[-BUSY_OPEN_MAX:] if traced_until - each.began > BUSY_OPEN_MS]
         self._incidents.end(over)
         for incident in over:
             incident.left = self._left_to_do(incident)

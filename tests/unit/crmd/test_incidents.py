@@ -20,7 +20,7 @@ from crmd.incidents.input_events import (
     OperationEnded,
     fact_from_result,
 )
-from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
+from crmd.incidents.outage_detection import BUSY_OPEN_MAX, IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.records import Incident, Outage, Step, merged
 from crmd.incidents.storage import IncidentFiles
 from crmd.running_drill_record import DrillMark
@@ -97,6 +97,15 @@ def test_incidents_end_in_a_cluster_that_is_never_idle(fails):
         ended += look(chronicle, facts, mail("n3"), at + 700, idle=False)
         assert sum(len(each.outages) for each in chronicle.open) <= 6
     assert sum(len(each.outages) for each in (*ended, *chronicle.open)) == 100
+
+
+def test_rapid_changes_keep_a_limited_number_of_incidents_open():
+    chronicle, ended = watching(), []
+    for at in range(2000, 252_000, 1000):
+        facts = [done(at + 200, "stop", "n3"), done(at + 400, "start", "n3")]
+        ended += look(chronicle, facts, mail("n3"), at + 700, idle=False)
+    assert len(chronicle.open) == BUSY_OPEN_MAX
+    assert [each.outages[0].back_at for each in (*ended, *chronicle.open)] == list(range(2400, 252_400, 1000))
 
 
 def test_failed_attempts_keep_the_incident_open_until_manual_recovery():
