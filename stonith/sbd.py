@@ -60,7 +60,7 @@ def has_automatic_timing(settings: Mapping[str, str]) -> bool:
 
 def timeouts_in(dump: str) -> dict[str, int]:
     """Return the timeouts in the output of `sbd dump`, in seconds. The result is empty for an uninitialised disk."""
-    return {name: int(value) for name, value in re.findall(r"Timeout \((\w+)\)\s*: (\d+)", dump)}
+    return {name: int(value) for name, value in re.findall(r"Timeout \((\w+)\)\s*: ([0-9]{1,20})", dump)}
 
 
 def crashdump_timeout(settings: Mapping[str, str]) -> int:
