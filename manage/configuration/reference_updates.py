@@ -123,7 +123,6 @@ class ReferenceUpdater:
         self._before = self._after = self._scope.nesting()
         named = [(each, reference.name) for each in self._scope.referring() for reference in references_of(each)]
         self._named = {(each.get("id", ""), name) for each, name in named}
-        self._used = {name for each, name in named if each.tag != "tag"}
         self._notices: list[str] = []
 
     def update_references(self) -> list[str]:
@@ -299,9 +298,15 @@ class ReferenceUpdater:
     def _redirect_to_clones(self) -> None:
         """Redirect references from newly cloned resources to their clones, as constraints cannot refer to instances."""
         after = self._after
-        used = {reference.name for each in self._constraints() for reference in references_of(each)}
+        named = [(each, reference.name) for each in self._constraints() for reference in references_of(each)]
+        used = {name for _, name in named}
+        newly_used = {name for each, name in named if not self._is_old(each, name)}
         for element in self._scope.referring():
-            hidden = [each for each in references_of(element) if self._is_newly_hidden(element, each.name, used)]
+            # Constraints cannot refer to an instance through a tag either. An unused tag may list any resource.
+            if element.tag == "tag" and element.get("id") not in used:
+                continue
+            is_new = element.tag == "tag" and element.get("id") in newly_used
+            hidden = [each for each in references_of(element) if self._is_newly_hidden(element, each.name, is_new)]
             if not hidden:
                 continue
             clone_id = after.constraint_target(hidden[0].name)
@@ -321,17 +326,14 @@ class ReferenceUpdater:
             for part in changed:
                 self._document.insert(element, clone(part))
 
-    def _is_newly_hidden(self, element: Element, name: str, used: set[str]) -> bool:
+    def _is_newly_hidden(self, element: Element, name: str, is_new: bool) -> bool:
         """Return whether the configuration change made a constraint or tag refer to a resource inside a clone.
 
-        Constraints cannot refer to such a resource, even through a tag. A tag therefore counts only if it is in `used`,
-        the names that constraints refer to. Other tags may list any resource.
+        `is_new` is true for a tag that a constraint has just begun to use.
         """
         if self._after.constraint_target(name) == name:
             return False
-        if element.tag == "tag" and (element.get("id") not in used or element.get("id") not in self._used):
-            return element.get("id") in used
-        return not self._is_old(element, name) or self._before.constraint_target(name) == name
+        return is_new or not self._is_old(element, name) or self._before.constraint_target(name) == name
 
     def _report_templates_and_patterns(self) -> None:
         before, after = self._before, self._after

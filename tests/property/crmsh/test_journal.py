@@ -105,6 +105,17 @@ def test_a_tag_that_only_another_tag_lists_is_updated_for_its_first_constraint(m
     assert "tag inner now refers to c instead of db" in copy.notices
 
 
+@pytest.mark.parametrize("scope", [working_copy.ObjectScope, lambda index, name, members: None], ids=["local", "full"])
+def test_a_tag_that_is_already_in_use_is_updated_for_a_new_constraint(monkeypatch, scope):
+    monkeypatch.setattr(working_copy, "ObjectScope", scope)
+    copy = WorkingCopy.from_bytes(TWO_NODES.encode())
+    for line in ("clone c db", "tag t later", "order first Mandatory: site t"):
+        copy.enter(line)
+    copy.rename("db", "later")
+    copy.enter("colocation second inf: site t")
+    assert "tag t now refers to c instead of later" in copy.notices
+
+
 @pytest.mark.parametrize("situation", SITUATIONS)
 def test_resource_status_does_not_depend_on_other_resources_histories(situation):
     def seen(status, name):
