@@ -35,9 +35,7 @@ def _parse_pair(token: Token) -> Pair:
     if token.type == "PAIR_REFERENCE":
         reference, _, name = text[1:].partition(":")
         return Pair(name, reference=reference)
-    if token.type == "FLAG":
-        return Pair(text)
-    name, _, value = text.partition("=")
+    name, value = (text, None) if token.type == "FLAG" else text.partition("=")[::2]
     if name.startswith("$") and ":" in name:
         identifier, _, name = name[1:].partition(":")
         return Pair(name, value, id=checked_id(token, identifier))
@@ -71,9 +69,10 @@ def _read_pair(element: Element) -> Pair:
 def write_pair(writer: Writer, pair: Pair) -> str:
     if pair.reference:
         return f"@{pair.reference}" + (f":{pair.name}" if pair.name else "")
+    name = f"${pair.id}:{pair.name}" if pair.id in writer.referenced else pair.name
     if pair.value is None:
-        return writer.style.name(pair.name)
-    return writer.option(pair.name, shown(pair.name, pair.value, writer.obscure))
+        return writer.style.name(name)
+    return writer.option(name, shown(pair.name, pair.value, writer.obscure))
 
 
 class Sets(Kind[AttributeSet]):

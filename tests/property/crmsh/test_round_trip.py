@@ -145,6 +145,19 @@ def test_loading_a_saved_text_into_an_empty_cluster_preserves_order() -> None:
             assert [each.get("id") for each in other.root.iterfind(f"{section.tag}/*")] == names, f"seed {seed}"
 
 
+@pytest.mark.parametrize("pair", ["$shared:fake=1", "$shared:verbose"])
+def test_a_saved_text_keeps_the_id_of_a_referenced_parameter(pair: str) -> None:
+    lines = f"primitive a Dummy params {pair}\nprimitive b Dummy params @shared\n"
+    saved = []
+    for _ in range(2):
+        copy = WorkingCopy.from_bytes(EMPTY.format("pacemaker-3.9").encode())
+        load_objects(copy, [entry.thing for entry in parse_text(lines, "the text")], "update")
+        lines = text_of(copy, as_loaded(copy.objects()), obscure=())
+        saved.append(copy.text)
+    assert pair in lines
+    assert saved[0] == saved[1]
+
+
 def test_a_unary_expression_keeps_its_value_source() -> None:
     rule = '<rule id="r" score="5"><expression id="e" attribute="a" operation="defined" value-source="param"/></rule>'
     constraints = f'<constraints><rsc_location id="l" rsc="db">{rule}</rsc_location></constraints>'
