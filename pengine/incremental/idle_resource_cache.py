@@ -178,6 +178,8 @@ def settled_components(
             continue
         by_load = any(resource.id in cluster.asked_for_load for resource in members)
         strength = _node_loss_class(component, members, left_out[0].taken, nodes)
+        if not cluster.migration_histories.isdisjoint(component.primitives):
+            strength = NEEDS_RESCHEDULING
         if strength == NEEDS_RESCHEDULING and cluster.options.placement_strategy != "default":
             continue  # its placement may depend on the free capacity of other nodes
         if strength == CLONE_ON_ALL_NODES and _has_independent_instances(cluster, members[0]):

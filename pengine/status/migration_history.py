@@ -97,6 +97,11 @@ class _Migration:
         return any(each.rc != _RC_UNKNOWN for each in self.target_entries)
 
 
+def depends_on_other_node(entry: HistoryEntry) -> bool:
+    """Return whether the meaning of a history entry depends on the state of the other node of a live migration."""
+    return bool(entry.migrate_source) and not (entry.task == "migrate_from" and _is_done(entry))
+
+
 def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
     """Update a resource's state from a successful `migrate_to` on the source node."""
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:

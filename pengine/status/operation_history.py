@@ -11,7 +11,7 @@ from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.status.digest_check import runs_as_configured
 from pengine.status.erased_operation_history import is_erased, with_assumed_result
 from pengine.status.failcounts import expected_rc
-from pengine.status.migration_history import read_announcement
+from pengine.status.migration_history import depends_on_other_node, read_announcement
 from pengine.status.operation_history_order import active_range, sort_entries
 from pengine.status.operation_result import RC_OK, OperationReader
 from pengine.status.resource_state import apply_history
@@ -89,6 +89,8 @@ def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: Res
             reader.read(entry)
         reaction = reader.reaction
         read_announcement(cluster, resource, node, entries)
+        if any(map(depends_on_other_node, entries)):
+            cluster.migration_histories.add(resource.base_id)
     _keep_recurring(cluster, resource, node, entries)
     return reaction
 

@@ -414,6 +414,7 @@ class Cluster:
         "load_points",
         "locations",
         "maintenance_possible",
+        "migration_histories",
         "node_by_id",
         "node_by_name",
         "node_values",
@@ -531,6 +532,8 @@ class Cluster:
         self.restart_containers: list[Resource] = []
         self.possible_arrivals: list[tuple[Resource, str, Node]] = []
         """Live migrations that may have reached their target, as (resource, source node name, target node)."""
+        self.migration_histories: set[str] = set()
+        """The base IDs of the primitives whose state depends on whether the other node of a live migration is up."""
         self.outdated_probes: list[tuple[Resource, Node]] = []
         """Probes to repeat, because they ran while a lost node could still have migrated the resource to their node."""
         self.removed_instances: dict[str, Resource] = {}

@@ -129,6 +129,14 @@ def test_departed_node_affects_only_its_resources() -> None:
     assert "db_start_0 n3" in actions(lost)
 
 
+def test_departed_node_affects_a_resource_with_a_migration_to_it() -> None:
+    monitor = "history n1 log monitor=10000 0\n"
+    migration = "history n1 log migrate_to 0 id=log_migrate_to_0 migrate_source=n1 migrate_target=n3\n"
+    text = CLUSTER.replace(monitor, migration + monitor)
+    full = IncrementalScheduler().decide(LiveDocument(document(text + LOST, 1)).state(), NOW)
+    assert actions(Cluster(text).after_adding(LOST)) == actions(full) != []
+
+
 def test_with_fencing_an_offline_node_affects_its_clones() -> None:
     """Nobody knows whether an instance is still active on it."""
     device = "primitive device stonith:fence_dummy\nhistory n1 device start 0\n"
