@@ -50,42 +50,40 @@ class ObjectScope:
     The time needed to add an object therefore does not grow with the size of the configuration.
     """
 
-    def __init__(self, index: NameIndex, name: str, members: tuple[str, ...]) -> None:
-        """Create the scope for a new configuration object with the ID `name` and the member resources `members`."""
-        self._index, self._name, self._members = index, name, members
+    def __init__(self, index: NameIndex, name: str, members: tuple[str, ...], named: Iterable[str]) -> None:
+        """Create the scope for a new object with the ID `name`, which contains `members` and refers to `named`.
+
+        The scope must cover the same existing objects before and after the object is added.
+        """
+        self._index, self._name, self._members, self._named = index, name, members, tuple(named)
 
     def nesting(self) -> Nesting:
         """Return the part of the resource hierarchy that is relevant to the new object.
 
         It covers the object, its members, and the resources that the object refers to directly or through tags.
         """
-        own = self._index.objects(self._name)
-        named = [reference.name for each in (*own, *self._tags_named_by(own)) for reference in references_of(each)]
-        found = (each for name in (self._name, *self._members, *named) for each in self._index.objects(name))
+        tagged = [reference.name for each in self._named_tags() for reference in references_of(each)]
+        names = (self._name, *self._members, *self._named, *tagged)
+        found = (each for name in names for each in self._index.objects(name))
         return Nesting(dict.fromkeys(outermost(each) for each in found if each.tag in RESOURCES))
 
     def referring(self) -> list[Element]:
         """Return the constraints and tags that the new object can affect, directly or through a tag or pattern."""
         index, own = self._index, self._index.objects(self._name)
-        found = [*(each for each in own if each.tag not in (*RESOURCES, "node")), *self._tags_named_by(own)]
+        found = [*(each for each in own if each.tag not in (*RESOURCES, "node")), *self._named_tags()]
+        found += index.referring_to(self._name)
         if names := self._moved_names():
-            found += (
-                *index.with_patterns(),
-                *(each for name in (self._name, *names) for each in index.referring_to(name)),
-            )
+            found += (*index.with_patterns(), *(each for name in names for each in index.referring_to(name)))
         tags = [each.get("id", "") for each in found if each.tag == "tag"]
         found += (each for name in tags for each in index.referring_to(name))
         return sorted(in_order(list(dict.fromkeys(found))), key=lambda each: each.tag == "tag")
 
-    def may_need_update(self, names: Iterable[str]) -> bool:
-        """Return whether adding the new object could require any reference to a resource to be updated, which is rare.
-
-        `names` lists the IDs that the object refers to.
-        """
+    def may_need_update(self) -> bool:
+        """Return whether adding the new object could require any reference to be updated, which is rare."""
         index = self._index
         if index.is_referenced(self._name):
             return True
-        named = [each for name in names for each in index.all_with_id(name)]
+        named = [each for name in self._named for each in index.all_with_id(name)]
         if any(each.tag == "tag" or outermost(each).tag in ("clone", "master", "bundle") for each in named):
             return True
         moved = self._moved_names() if self._members else []
@@ -99,9 +97,8 @@ class ObjectScope:
         moved = (each for whole in wholes for each in (whole, *objects_in(whole)))
         return [name for each in moved for name in (each.get("id"), each.get("template")) if name]
 
-    def _tags_named_by(self, elements: list[Element]) -> list[Element]:
-        names = (reference.name for each in elements for reference in references_of(each))
-        return [each for name in names for each in self._index.objects(name) if each.tag == "tag"]
+    def _named_tags(self) -> list[Element]:
+        return [each for name in self._named for each in self._index.objects(name) if each.tag == "tag"]
 
 
 class ReferenceUpdater:

@@ -316,8 +316,8 @@ class WorkingCopy:
         is_new = not isinstance(thing, RawXml) and not (
             self.index.all_with_id(thing.id) and self._previous(thing) is not None
         )
-        around = ObjectScope(self.index, thing.id, _members_of(thing)) if is_new else None
-        if around is not None and not around.may_need_update(_named_by(thing)):
+        around = ObjectScope(self.index, thing.id, _members_of(thing), _named_by(thing)) if is_new else None
+        if around is not None and not around.may_need_update():
             return self._put(thing, update)
         with self.updating_references(scope=around):
             return self._put(thing, update)

@@ -91,12 +91,12 @@ def test_local_search_finds_all_references_to_update_for_a_new_object(monkeypatc
 
     around = {seed: outcomes(seed) for seed in seeds()}
     assert any("now refers to" in notice for found in around.values() for notice in found[-1][1])
-    monkeypatch.setattr(working_copy, "ObjectScope", lambda index, name, members: None)
+    monkeypatch.setattr(working_copy, "ObjectScope", lambda *_: None)
     for seed, found in around.items():
         assert outcomes(seed) == found, seed
 
 
-@pytest.mark.parametrize("scope", [working_copy.ObjectScope, lambda index, name, members: None], ids=["local", "full"])
+@pytest.mark.parametrize("scope", [working_copy.ObjectScope, lambda *_: None], ids=["local", "full"])
 def test_a_tag_that_only_another_tag_lists_is_updated_for_its_first_constraint(monkeypatch, scope):
     monkeypatch.setattr(working_copy, "ObjectScope", scope)
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
@@ -105,15 +105,16 @@ def test_a_tag_that_only_another_tag_lists_is_updated_for_its_first_constraint(m
     assert "tag inner now refers to c instead of db" in copy.notices
 
 
-@pytest.mark.parametrize("scope", [working_copy.ObjectScope, lambda index, name, members: None], ids=["local", "full"])
+@pytest.mark.parametrize("scope", [working_copy.ObjectScope, lambda *_: None], ids=["local", "full"])
 def test_a_tag_that_is_already_in_use_is_updated_for_a_new_constraint(monkeypatch, scope):
     monkeypatch.setattr(working_copy, "ObjectScope", scope)
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
-    for line in ("clone c db", "tag t later", "order first Mandatory: site t"):
+    for line in ("clone c db", "tag t later", "order first Mandatory: site t later"):
         copy.enter(line)
     copy.rename("db", "later")
     copy.enter("colocation second inf: site t")
     assert "tag t now refers to c instead of later" in copy.notices
+    assert not any(notice.startswith("order first") for notice in copy.notices)
 
 
 @pytest.mark.parametrize("situation", SITUATIONS)
