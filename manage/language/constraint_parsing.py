@@ -28,6 +28,11 @@ class TransformError(Exception):
         self.end = -1 if token is None or token.end_pos is None else token.end_pos
 
 
+def is_score_word(text: str) -> bool:
+    """Return whether crm syntax reads a word as a score, and not as the name of a node attribute."""
+    return bool(_INFINITY.match(text) or text.lower() in _SCORE_WORDS or re.match(r"[+-]?\d+$", text))
+
+
 def score_text(token: Token, or_attribute: bool) -> str:
     """Convert a `SCORE:` token to its CIB form. With `or_attribute`, also accept a node attribute name."""
     text = str(token).removesuffix(":")
@@ -35,7 +40,7 @@ def score_text(token: Token, or_attribute: bool) -> str:
         return f"{match.group(1)}INFINITY"
     if text.lower() in _SCORE_WORDS:
         return _SCORE_WORDS[text.lower()]
-    if re.match(r"[+-]?\d+$", text) or or_attribute:
+    if is_score_word(text) or or_attribute:
         return text
     if re.match("[\u2010-\u2015\u2212]", text):
         raise TransformError(f"'{text}' is not a score: replace the typographic dash {text[0]} with -", token)

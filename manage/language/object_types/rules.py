@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from cib.tree.xml import Element, add_element, children, new_element
-from manage.language.constraint_parsing import TransformError, score_text
+from manage.language.constraint_parsing import TransformError, is_score_word, score_text
 from manage.language.object_types.converter_interface import Kind
 from manage.language.parsed_objects import AttributeExpression, DateExpression, Expression, Rule
 from manage.language.quoting_and_highlighting import Writer, quoted, quoted_word, score_word
@@ -34,7 +34,7 @@ class _Rules(Kind[Rule]):
         score, attribute = "", ""
         if scores := tokens_of(tree, "SCORE"):
             score = score_text(scores[0], or_attribute=True)
-            if not re.match(r"[+-]?(\d+|INFINITY)$", score):
+            if not is_score_word(score):
                 score, attribute = "", score
         return Rule(
             id=checked_id(tokens_of(tree, "ID_SETTING")[0], setting_of(tree, "ID_SETTING"))
@@ -71,6 +71,8 @@ class _Rules(Kind[Rule]):
         expressions = tuple(_read_expression(child) for child in children(element))
         if not expressions:
             raise NotExpressible("rule without an expression")
+        if is_score_word(element.get("score-attribute", "")):
+            raise NotExpressible("the name of the score attribute would be read as a score")
         return Rule(
             element.get("id", ""),
             "",

@@ -158,6 +158,14 @@ def test_a_saved_text_keeps_the_id_of_a_referenced_parameter(pair: str) -> None:
     assert saved[0] == saved[1]
 
 
+@pytest.mark.parametrize("name", ["1", "inf", "advisory"])
+def test_a_score_attribute_that_looks_like_a_score_is_shown_as_xml(name: str) -> None:
+    rule = f'<rule id="r" score-attribute="{name}"><expression id="e" attribute="a" operation="defined"/></rule>'
+    constraints = f'<constraints><rsc_location id="l" rsc="db">{rule}</rsc_location></constraints>'
+    copy = WorkingCopy.from_bytes(f"<cib><configuration><resources/>{constraints}</configuration></cib>".encode())
+    assert f'score-attribute="{name}"' in text_of(copy, select(copy, []), obscure=())
+
+
 def test_a_unary_expression_keeps_its_value_source() -> None:
     rule = '<rule id="r" score="5"><expression id="e" attribute="a" operation="defined" value-source="param"/></rule>'
     constraints = f'<constraints><rsc_location id="l" rsc="db">{rule}</rsc_location></constraints>'
