@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from cib.tree.xml import Element, children, clone, parent_of, remove_element, serialise, tag_of, to_canonical
+from manage.configuration.legacy_options import upgrade_legacy_options
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects
 from manage.configuration.object_sort_order import as_loaded
@@ -125,6 +126,7 @@ def test_replacing_a_configuration_with_its_own_text_changes_nothing() -> None:
     for number, data in enumerate(random_documents()):
         for saved in (True, False):
             copy = WorkingCopy.from_bytes(data)
+            upgrade_legacy_options(copy.document)  # Loading converts obsolete options, and reports that.
             before = said(copy.cib)
             text = text_of(copy, as_loaded(copy.objects()) if saved else select(copy, []), obscure=())
             entries = parse_text(text, "the text")
