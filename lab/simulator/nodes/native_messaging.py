@@ -85,7 +85,7 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
             if self.core.me is not None:
                 self.machine.cluster.invariants.membership.judged(self.core.me, self.core.quorum)
             others = map(_messaging, self.machine.cluster.machines.values())
-            running = [process.core for process in others if process is not None and not process.stalled]
+            running = [each.core for each in others if each is not None and not (each.stalled or each.machine.cut_off)]
             self.machine.cluster.invariants.pair.check_quorum(running)
 
     def _perform(self, effect: Effect) -> None:
