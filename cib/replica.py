@@ -3,7 +3,7 @@
 docs/design/cib.md describes the protocol and its safety argument. The rules are:
 
 - Only the DC orders writes. Other replicas forward their clients' writes to it and apply its patches. An unanswered
-  write is sent again to each new DC.
+  write is sent again to each new DC, unless it is withdrawn.
 - A member accepts patches only from the DC and term that its controller named, and only after the digest of its whole
   document has matched the DC's.
 - A configuration change is acknowledged when enough nodes have stored it under the DC's term. A status update is
@@ -63,6 +63,7 @@ from cib.replication.events import (
     SendTo,
     StoreEffect,
     StoreEvent,
+    Withdraw,
     WriteDone,
 )
 from cib.replication.pending_writes import PendingWrite, PendingWrites
@@ -182,6 +183,9 @@ class Replica:
                 effects = self._message(event.sender, event.message, now)
             case ClientWrite():
                 effects = self._client_write(event, now)
+            case Withdraw():
+                self._outbox.withdraw(event.ids)
+                effects = []
             case TimerFired():
                 effects = self._timer(event.name, now)
             case Persisted():

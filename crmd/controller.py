@@ -563,6 +563,7 @@ class Controller:
                 if self._dc is not None:
                     dc, self._dc = self._dc, None
                     self._handover = dc.end()
+                    member.local_replica.end_term(now)
                 self._outbox.cancel(*self._timers.owned_by(TimerOwner.DC))
             case FsaAction.FORGET_DC:
                 follower.forget_dc()

@@ -27,6 +27,7 @@ from cib.replication.events import (
     RoleChanged,
     SendTo,
     StoreEvent,
+    Withdraw,
     WriteDone,
 )
 from cib.replication.events import Effect as ReplicaEffect
@@ -164,6 +165,15 @@ class LocalReplica:
         # node's writes about itself are equally small, and must not fail because of `cib.tree.size_limit`.
         at_once = not isinstance(writer, ToolWrite)
         self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
+
+    def end_term(self, now: Milliseconds) -> None:
+        """Withdraw the unacknowledged writes that this node made as the DC.
+
+        They were derived from this node's CIB, and the next DC may continue from a different one.
+        """
+        ids = frozenset(number for number, writer in self._writes.items() if isinstance(writer, DcWrite))
+        self._writes = {number: writer for number, writer in self._writes.items() if number not in ids}
+        self._dispatch(Withdraw(ids), now)
 
     def role(self, event: RoleChanged, now: Milliseconds) -> None:
         """Notify the local CIB replica which node is now the DC. The DC decides the order of all CIB writes."""

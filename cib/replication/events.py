@@ -68,6 +68,12 @@ class ClientWrite(msgspec.Struct, frozen=True, tag=True):
     """Whether the DC must apply the write immediately, regardless of cost, so that it cannot outlive the term."""
 
 
+class Withdraw(msgspec.Struct, frozen=True, tag=True):
+    """Event: the `ClientWrite` events with these ids must not be sent to another DC. They get no `WriteDone`."""
+
+    ids: frozenset[int]
+
+
 class MessageFrom(msgspec.Struct, frozen=True, tag=True):
     """Event: a message arrived from the CIB replica of another node in the current membership."""
 
@@ -102,7 +108,10 @@ class Adopt(msgspec.Struct, frozen=True, tag=True):
     """The source node's `Replica.settled`. Without it, a write resent to the new DC could be applied twice."""
 
 
-Event = RoleChanged | ClientWrite | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired | BackgroundResult
+Event = (
+    RoleChanged | ClientWrite | Withdraw | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired
+    | BackgroundResult
+)  # fmt: skip
 
 StoreEvent = Persisted | PersistFailed
 

@@ -87,6 +87,10 @@ class PendingWrites:
         """
         self._waiting = {number: replace(waiting, in_doubt=True) for number, waiting in self._waiting.items()}
 
+    def withdraw(self, ids: frozenset[int]) -> None:
+        """Stop tracking and resending the writes with these client request ids."""
+        self._waiting = {number: each for number, each in self._waiting.items() if each.client_id not in ids}
+
     def settle(self, write: WriteId) -> PendingWrite | None:
         """Remove and return a finished write, or None if it is no longer pending."""
         if (write.node, write.incarnation) != (self._node, self._incarnation):

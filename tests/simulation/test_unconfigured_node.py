@@ -2,6 +2,7 @@
 
 import pytest
 
+from cib.configuration import nodes
 from cib.property_requests import set_property
 from cib.typed_views.empty_cib import empty_document, is_unconfigured
 from crmd.messages import ApplyCib
@@ -22,3 +23,25 @@ def test_a_lone_dc_is_unconfigured_until_an_administrator_changes_something():
     stage.ask("a", ApplyCib(1, (set_property("maintenance-mode", "true"),)))
     stage.run(1000)
     assert not is_unconfigured(stage.controller("a").document)
+
+
+def test_unacknowledged_writes_of_a_lone_dc_do_not_reach_the_cluster_that_it_joins():
+    empty = empty_document().to_bytes().decode()
+    listed = '<nodes><node id="x" uname="a"/><node id="y" uname="b"/><node id="z" uname="c"/></nodes>'
+    stage = Stage("a", "b", "c", cib=empty.replace("<nodes/>", listed))
+    stage.boot("a", "b")
+    stage.run(10)
+    stage.install("a", "b")
+    stage.settle()
+    stage.ask("a", ApplyCib(1, (set_property("maintenance-mode", "true"),)))
+    stage.run(1000)
+
+    stage.machines["c"].disk.write_first_cib(empty.encode())
+    stage.tempo.fsync = (500, 500)
+    stage.boot("c")
+    stage.run(10)
+    stage.install("c")
+    stage.run_until(lambda: bool(nodes(stage.controller("c").document)))
+    stage.install("a", "b", "c")
+    stage.settle()
+    assert [node.id for node in nodes(stage.controller("a").document)] == ["x", "y", "z"]
