@@ -9,6 +9,7 @@ majorities can therefore never both acknowledge changes.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection
 
 import msgspec
@@ -165,8 +166,12 @@ def vote_change_problem(before: Collection[str], after: Collection[str], votes: 
 
     A change may give a quorum vote to, or take it from, only one node. It must take effect before the next such change.
     Adding entries for nodes that already have a vote is not limited.
+
+    A node may not get a second entry, because the scheduler would fence the node as one that has never been seen.
     """
     old, new, in_force = set(before), set(after), set(votes)
+    if len(after) > len(new) and (repeated := Counter(after) - Counter(new) - (Counter(before) - Counter(old))):
+        return f"the configuration would have more than one node named '{min(repeated)}'. Modify the existing entry"
     if old == new:
         return ""
     changed = sorted((new - in_force) | ((in_force & old) - new))

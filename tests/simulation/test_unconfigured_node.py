@@ -1,9 +1,10 @@
-"""The configuration that a new node writes by itself is not mistaken for an administrator's change."""
+"""The configuration that a new node writes by itself, and the uniqueness of node entries."""
 
 import pytest
 
 from cib.configuration import nodes
 from cib.property_requests import set_property
+from cib.requests import Request
 from cib.typed_views.empty_cib import empty_document, is_unconfigured
 from crmd.messages import ApplyCib
 from lab.simulator.scripted_cluster import Stage
@@ -45,3 +46,15 @@ def test_unacknowledged_writes_of_a_lone_dc_do_not_reach_the_cluster_that_it_joi
     stage.install("a", "b", "c")
     stage.settle()
     assert [node.id for node in nodes(stage.controller("a").document)] == ["x", "y", "z"]
+
+
+def test_a_second_entry_for_a_node_is_rejected():
+    stage = Stage("a", "b", cib=empty_document().to_bytes().decode())
+    stage.boot("a", "b")
+    stage.run(10)
+    stage.install("a", "b")
+    stage.settle()
+    stage.ask("a", ApplyCib(1, (Request("create", "nodes", xml=b'<node id="77" uname="b"/>'),)))
+    stage.run(1000)
+    assert "more than one node named 'b'" in stage.answers[-1][2].text
+    assert [node.uname for node in nodes(stage.controller("a").document)] == ["a", "b"]

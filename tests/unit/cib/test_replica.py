@@ -629,6 +629,7 @@ def test_votes_change_one_node_at_a_time() -> None:
     assert vote_change_problem(("a", "b"), ("a", "b", "c", "d"), ("a", "b")) != ""
     assert vote_change_problem(("a", "b"), ("a", "b", "c"), ("a", "b")) == ""
     assert vote_change_problem((), ("a", "b"), ("a", "b")) == ""
+    assert vote_change_problem(("a", "b", "b"), ("a", "b", "b", "c"), ("a", "b")) == ""
     assert vote_change_problem(("a", "b", "c"), ("a",), ("a", "b", "c")) == (
         "only one voting node can be added or removed at a time, but this change affects b, c. "
         "Add or remove the nodes in separate steps"
