@@ -29,7 +29,11 @@ def synapses(graph: Graph) -> list[tuple[object, ...]]:
     numbers = sorted({action.id for synapse in graph.synapses for action in synapse.actions})
     numbers += sorted({number for synapse in graph.synapses for number in synapse.inputs} - set(numbers))
     places = {number: place for place, number in enumerate(numbers)}
-    return [_plain(synapse, places) for synapse in graph.synapses]
+    # The `load_stopped` pseudo-actions are independent of each other, and any resource may be the first to need one.
+    loads = [synapse for synapse in graph.synapses if synapse.actions[0].task_key.startswith("load_stopped_")]
+    by_name = dict(zip(map(id, loads), sorted(loads, key=lambda synapse: synapse.actions[0].task_key), strict=True))
+    places |= {by_name[id(synapse)].actions[0].id: places[synapse.actions[0].id] for synapse in loads}
+    return [_plain(by_name.get(id(synapse), synapse), places) for synapse in graph.synapses]
 
 
 def _plain(synapse: Synapse, places: dict[int, int]) -> tuple[object, ...]:

@@ -110,12 +110,12 @@ def follow(seed: int, *, cloned: bool = False) -> int:
     return shorter
 
 
-@pytest.mark.parametrize("seed", [101327, 300305, 700000522, 700001415, 627934403])
+@pytest.mark.parametrize("seed", [101327, 300305, 700000522, 700001415, 627934403, 827053205])
 def test_regression_clusters(seed: int) -> None:
     """A clone on a node that has left and may have to be fenced; a guest that comes up and has to be probed.
 
     A node that comes in standby; what is left of a resource whose name a clone's has now.
-    The loss of a migration's target.
+    The loss of a migration's target; `load_stopped` actions for a skipped resource.
     """
     follow(seed)
 
