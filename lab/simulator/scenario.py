@@ -263,7 +263,7 @@ class Scenario:
     @property
     def is_exclusive(self) -> bool:
         """Whether the configuration guarantees that a resource is never active on two nodes."""
-        return self.fencing or self.third_party == "arbiter"
+        return self.fencing or (self.third_party == "arbiter" and self.no_quorum_policy == "stop")
 
     @property
     def fence_devices(self) -> tuple[str, ...]:
