@@ -1,9 +1,10 @@
 """Measures the scheduler's CPU time on generated clusters and compares it with Pacemaker's crm_simulate.
 
-usage: python -m bench.scheduling [--largest N] [--repeat N] [--chains]
+usage: python -m bench.scheduling [--largest N] [--repeat N] [--chains | --incremental]
 
 In the case `start`, every resource must be probed and started. In `lost`, all are running and one node has failed. The
 `mixed` cases use all kinds of resource (see bench.generated). --chains measures one chain of colocations instead.
+--incremental compares the run after a node loss with a full run, in a worker that has cached the idle cluster.
 
 Pacekeeper is measured in a running worker, as on a DC, both with and without loading the CIB. Pacemaker's scheduler
 daemon cannot be called directly, so the whole crm_simulate process is measured. Its time for an empty cluster is
@@ -28,6 +29,7 @@ from bench.generated import SITUATIONS, chain, cluster, mixed, without
 from bench.pacemaker_cluster import TOOLS, missing, versions
 from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.document import Document
+from cib.patchset import diff
 from ipc.transport.framing import FrameReader, encode_frame
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
@@ -58,10 +60,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.scheduling", description=__doc__)
     parser.add_argument("--largest", type=int, default=SIZES[-1], help="maximum number of primitives")
     parser.add_argument("--repeat", type=int, default=5)
-    parser.add_argument("--chains", action="store_true")
+    cases = parser.add_mutually_exclusive_group()
+    cases.add_argument("--chains", action="store_true")
+    cases.add_argument("--incremental", action="store_true")
     options = parser.parse_args()
     clean_up_on_sigterm()
     print_line(machine())
+    if options.incremental:
+        print_line(_incremental(options.largest, options.repeat))
+        return 0
     if reason := missing():
         print_line(f"skipped: crm_simulate: {reason}")
     with tempfile.TemporaryDirectory() as directory:
@@ -98,6 +105,24 @@ def _measure_chains(path: Path, largest: int, repeat: int, *, with_peer: bool) -
         for size in (size for size in CHAINS if size <= largest):
             file = _written(path, chain(size, "lost", score))
             yield _figure(f"chain of score {score}, lost", size, 3, file, repeat, with_peer)
+
+
+def _incremental(primitives: int, repeat: int) -> str:
+    """Report the CPU time to handle a node loss, with and without the cached results of the idle cluster."""
+    document = cluster(primitives, NODES[-1])
+    placements = schedule(unpack(Document.from_bytes(document.encode())), NOW).placements
+    places = {name: place.node for name, place in placements.items() if place.node is not None}
+    idle, lost = (without(document, places, name).encode() for name in ("", "node2"))
+    after = Document.from_bytes(lost)
+    after.root.set("num_updates", str(after.version.num_updates + 1))
+    patch = diff(Document.from_bytes(idle), after)
+    cached, full = [], []
+    with WarmWorker() as worker:
+        for _ in range(repeat):
+            worker.ask(Schedule(0, NOW), LoadDocument(idle))
+            cached.append(worker.timed_ms(ApplyPatch(patch)))
+            full.append(worker.timed_ms(LoadDocument(lost)))
+    return f"CPU ms after a node loss: {statistics.median(cached):.1f} incremental, {statistics.median(full):.1f} full"
 
 
 def _figure(question: str, primitives: int, nodes: int, file: Path, repeat: int, with_peer: bool) -> Figure:
