@@ -45,6 +45,11 @@ NESTING_MAX = 4
 """How many directory levels are searched for the node directories."""
 UNPACKED_BYTES_MAX = 4 << 30
 """The maximum unpacked size of a report. Larger reports are rejected so that they cannot fill the disk."""
+_UNREADABLE = (
+    OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError,
+    RuntimeError,  # A zip file needs a password, or a compression that Python lacks.
+    ValueError, OverflowError,  # A member has an invalid name or time.
+)  # fmt: skip
 _ZIP, _ZSTD = b"PK\3\4", b"\x28\xb5\x2f\xfd"
 _COMPRESSED = {b"BZh": ".bz2", b"\x1f\x8b": ".gz", b"\xfd7zXZ": ".xz", b"\x5d\0\0\x80": ".xz"}
 """The magic bytes of the archive and compression formats."""
@@ -198,8 +203,7 @@ def unpack(path: Path, into: Path) -> None:
                     exit_codes.DATA_ERROR, f"cannot unpack {path}: its contents exceed {UNPACKED_BYTES_MAX >> 30} GiB"
                 )
             _write(into, name, changed_at, content)
-    except (OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, RuntimeError) as error:
-        # RuntimeError: a zip file that needs a password, or a compression that Python lacks.
+    except _UNREADABLE as error:
         what = "is not a report archive (tar or zip)"
         if head.startswith((_ZIP, *_COMPRESSED)):
             what += ", or is truncated or damaged"
@@ -219,7 +223,7 @@ def _tarred(path: Path, head: bytes) -> Iterator[tuple[str, int, float, IO[bytes
 def _zipped(path: Path) -> Iterator[tuple[str, int, float, IO[bytes]]]:
     with zipfile.ZipFile(path) as archive:
         for member in archive.infolist():
-            if not member.is_dir() and not member.filename.startswith("__MACOSX/"):
+            if not member.filename.endswith("/") and not member.filename.startswith("__MACOSX/"):
                 with archive.open(member) as content:
                     yield member.filename, member.file_size, time.mktime((*member.date_time, 0, 0, -1)), content
 
