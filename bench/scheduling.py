@@ -89,8 +89,7 @@ def _measure(path: Path, largest: int, repeat: int, *, with_peer: bool) -> Itera
     for nodes in NODES:
         for size in (size for size in SIZES if size <= largest):
             document = cluster(size, nodes)
-            placements = schedule(unpack(Document.from_bytes(document.encode())), NOW).placements
-            places = {name: place.node for name, place in placements.items() if place.node is not None}
+            places = _places(document)
             yield _figure("start", size, nodes, _written(path, document), repeat, with_peer)
             lost = without(document, places, "node2")
             yield _figure("lost", size, nodes, _written(path, lost), repeat, with_peer)
@@ -98,6 +97,12 @@ def _measure(path: Path, largest: int, repeat: int, *, with_peer: bool) -> Itera
         for situation in SITUATIONS:
             file = _written(path, mixed(nodes, size, situation))
             yield _figure(f"mixed {situation}", size, nodes, file, repeat, with_peer)
+
+
+def _places(document: str) -> dict[str, str]:
+    """Return the node on which the scheduler places each resource."""
+    placements = schedule(unpack(Document.from_bytes(document.encode())), NOW).placements
+    return {name: place.node for name, place in placements.items() if place.node is not None}
 
 
 def _measure_chains(path: Path, largest: int, repeat: int, *, with_peer: bool) -> Iterator[Figure]:
@@ -110,8 +115,7 @@ def _measure_chains(path: Path, largest: int, repeat: int, *, with_peer: bool) -
 def _incremental(primitives: int, repeat: int) -> str:
     """Report the CPU time to handle a node loss, with and without the cached results of the idle cluster."""
     document = cluster(primitives, NODES[-1])
-    placements = schedule(unpack(Document.from_bytes(document.encode())), NOW).placements
-    places = {name: place.node for name, place in placements.items() if place.node is not None}
+    places = _places(document)
     idle, lost = (without(document, places, name).encode() for name in ("", "node2"))
     after = Document.from_bytes(lost)
     after.root.set("num_updates", str(after.version.num_updates + 1))
