@@ -39,7 +39,7 @@ BUSY_OPEN_MS = 300_000
 Otherwise the open incidents of a cluster that never rests would grow without limit.
 """
 BUSY_OPEN_MAX = 100
-"""At most this many resolved incidents stay open, so that memory use does not depend on the rate of changes."""
+"""At most this many resolved incidents stay open. Incidents whose cause is not traced yet do not count."""
 LATE_MS = 2000
 """How far a service report may lag behind the agents. An operation appears in the CIB only after a second."""
 
