@@ -160,6 +160,9 @@ class EventPump:
         return None
 
     def _drop_stale_timers(self) -> None:
+        """Remove cancelled and rescheduled timers from the top of the heap, or from all of it if they dominate."""
+        if len(self._heap) > 2 * len(self._due):
+            self._heap = sorted({(at, name) for at, name in self._heap if self._due.get(name) == at})
         while self._heap and self._due.get(self._heap[0][1]) != self._heap[0][0]:
             heapq.heappop(self._heap)
 

@@ -86,6 +86,21 @@ def test_timers_fire_once_in_deadline_order_unless_cancelled_or_replaced() -> No
     assert [event.name for event in heard if isinstance(event, TimerFired)] == ["early", "late", "moved"]
 
 
+def test_cancelled_timers_are_freed_before_their_deadline() -> None:
+    bench = Bench()
+    effects = bench.answers["HeartbeatGone"] = [SetTimer("last", 90_000), SetTimer("first", 20_000)]
+    for number in range(100):
+        effects += [SetTimer(f"action.{number}", 50_000), CancelTimer(f"action.{number}"), SetTimer("last", 90_000)]
+    sizes = []
+
+    heard = bench.run(
+        lambda: bench.pump.post(HeartbeatGone()), lambda: sizes.append(len(bench.pump._heap)), bench.at(90_000)
+    )
+
+    assert sizes == [2]
+    assert [event.name for event in heard if isinstance(event, TimerFired)] == ["first", "last"]
+
+
 def test_pause_is_delivered_before_queued_events() -> None:
     bench = Bench()
 
