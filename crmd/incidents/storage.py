@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -72,7 +73,7 @@ class IncidentFiles:
         if unfinished is None:
             os.utime(self._directory / OPEN)
         else:
-            self._replace(OPEN, unfinished)
+            self._replace(OPEN, [unfinished])
 
     def starts(self) -> Starts | None:
         """Return the saved operation timings, or None if they are missing or unreadable."""
@@ -84,7 +85,7 @@ class IncidentFiles:
     def keep_starts(self, starts: Starts) -> None:
         """Save the operation timings, or raise `OSError`."""
         make_directory(self._directory, 0o750)
-        self._replace(STARTS, msgspec.json.encode(starts))
+        self._replace(STARTS, [msgspec.json.encode(starts)])
 
     def account(self, since: int) -> NodeIncidents:
         """Return the incidents that had not ended by `since`, or raise `OSError`."""
@@ -108,32 +109,31 @@ class IncidentFiles:
     def _prune(self) -> None:
         """Remove the oldest incidents from the incident file if they are too old or the file is too large.
 
-        The file's first line then holds the end time of the newest incident that was removed.
+        The file's first line then holds the end time of the newest incident that was removed. The file is streamed,
+        because malloc would retain a buffer of its size for every thread that has read it whole.
         """
         path, oldest = self._directory / ENDED, int(time.time() * 1000) - AGE_MAX_MS
+        size = path.stat().st_size
+        excess = size - BYTES_MAX * 3 // 4 if size > BYTES_MAX else 0
+        removed_until = removed_bytes = 0
         with path.open("rb") as file:
-            first = next(_read([file.readline() for _ in range(3)]), None)
-        if path.stat().st_size <= BYTES_MAX and (first is None or first.ended >= oldest):
-            return
-        room = BYTES_MAX * 3 // 4
-        kept: list[bytes] = []
-        for line in reversed(self._lines()):
-            if (incident := next(_read([line]), None)) is None:
-                continue
-            room -= len(line) + 1
-            if incident.ended < oldest or (room < 0 and kept):
-                kept.append(b"%d" % incident.ended)
-                break
-            kept.append(line)
-        self._replace(ENDED, b"\n".join(reversed(kept)))
+            for incident in _read(file):
+                is_last = file.tell() == size
+                if incident.ended >= oldest and (removed_bytes >= excess or is_last):
+                    break
+                removed_until, removed_bytes = max(removed_until, incident.ended), file.tell()
+            if removed_bytes:
+                file.seek(removed_bytes)
+                self._replace(ENDED, chain([b"%d\n" % removed_until], file))
 
-    def _replace(self, name: str, data: bytes) -> None:
+    def _replace(self, name: str, parts: Iterable[bytes]) -> None:
         draft = self._directory / f"{name}.new"
-        draft.write_bytes(data)
+        with draft.open("wb") as file:
+            file.writelines(parts)
         draft.replace(self._directory / name)
 
 
-def _read(lines: Sequence[bytes]) -> Iterator[Incident]:
+def _read(lines: Iterable[bytes]) -> Iterator[Incident]:
     for line in lines:
         with suppress(msgspec.MsgspecError):
             incident = from_json(line, Incident)

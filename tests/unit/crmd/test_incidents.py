@@ -1,6 +1,7 @@
 """Incident detection, merging of the records of several nodes, and lower and upper bounds on downtime."""
 
 import time
+import tracemalloc
 from pathlib import Path
 
 import msgspec
@@ -187,6 +188,21 @@ def test_file_is_limited_by_size_and_age_and_tolerates_a_truncated_line(tmp_path
     account = kept.account(0)
     assert account.incidents[-1].began == now + 990_000
     assert account.since == account.incidents[0].ended - 10_000, "what was dropped is not told as a time without any"
+
+
+def test_pruning_does_not_load_the_file_into_memory(tmp_path: Path):
+    line = msgspec.json.encode(seen("n1", int(time.time() * 1000)))
+    (tmp_path / storage.ENDED).write_bytes(b"\n".join([line] * (storage.BYTES_MAX // len(line))))
+
+    tracemalloc.start()
+    try:
+        IncidentFiles(tmp_path).keep([line], b"{}")
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+
+    assert (tmp_path / storage.ENDED).stat().st_size == pytest.approx(storage.BYTES_MAX * 3 / 4, abs=len(line))
+    assert peak < storage.BYTES_MAX // 4
 
 
 def test_soak_check_detects_wrong_downtime_bounds():
