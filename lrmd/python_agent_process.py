@@ -50,15 +50,17 @@ def serve(worker: socket.socket) -> NoReturn:
     """Run agent calls from the worker process in this reusable process.
 
     Exit when the worker disconnects, or when a call has changed process state that could affect the next call.
+
+    Each exit code is reported exactly once: on the socket if this process accepts another call, and otherwise as its
+    exit status. Any other exit must be a failure, because the worker may already have assigned the next call.
     """
-    code = _GENERIC
     try:
         os.setsid()
         close_all_but(worker.fileno())
         os.environ.clear()
         gc.enable()  # Objects from before the fork are frozen.
         untouched = _process_state()
-        for _ in range(CALLS):
+        for calls_left in reversed(range(CALLS)):
             restore_signals()
             _, descriptors = receive(worker, 1)
             if not descriptors:
@@ -66,13 +68,13 @@ def serve(worker: socket.socket) -> NoReturn:
             command = pass_gate(descriptors)
             code = _perform(command)
             # Dropped privileges cannot be regained, so the cluster's next operation would run as that user.
-            if not _detach_outputs() or command.rights is not None or _process_state() != untouched:
-                break
+            if not _detach_outputs() or not calls_left or command.rights is not None or not _is_unchanged(untouched):
+                os._exit(code)
             worker.send(bytes((code & 0xFF,)))
     except OSError:
         pass  # the worker is gone
     finally:
-        os._exit(code)
+        os._exit(_GENERIC)
 
 
 def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
@@ -167,18 +169,25 @@ def _complain(text: str) -> None:
 def _detach_outputs() -> bool:
     """Flush the output of a finished agent call, and redirect the standard streams to /dev/null.
 
-    Return whether the flush succeeded.
+    Return whether both succeeded.
     """
     try:
         sys.stdout.flush()
         sys.stderr.flush()
-    except (OSError, ValueError):  # The reader is gone, or the agent closed the stream.
+        null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
+    except (OSError, ValueError):  # The reader is gone, the agent closed the stream, or no descriptor is free.
         return False
-    null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
     for target in range(3):
         os.dup2(null, target)
     os.close(null)
     return True
+
+
+def _is_unchanged(before: tuple[object, ...]) -> bool:
+    try:
+        return _process_state() == before
+    except OSError:  # For example, the agent removed its working directory.
+        return False
 
 
 def _process_state() -> tuple[object, ...]:
