@@ -5,6 +5,8 @@ usage: python -m bench.uptime [--changes N] [--resources N]
 Each configuration change moves all resources to the other of two nodes, and replaces one resource with a newly named
 one. The defaults cause at least 2,000 transitions and 100,000 operations. Each figure is the larger of the two nodes.
 The log is shown separately, because logrotate limits its size.
+
+No fault is injected, so the benchmark exits with 1 if an operation fails or a daemon dies.
 """
 
 import argparse
@@ -26,6 +28,7 @@ NODES = ("node1", "node2")
 DAEMONS = ("heartbeat", "crmd", "lrmd", "pengine")
 SAMPLES = 10
 LIMIT_MS = 120_000
+FAULT_EVENTS = ("[result.failed ", "[process.died ")
 HEADING = (
     "changes", "operations", "CIB KiB", *(f"{name} KiB" for name in DAEMONS), "descriptors", "state KiB", "run KiB",
     "log KiB",
@@ -59,8 +62,14 @@ def main() -> int:
                     usage = map(max, *(_usage(lab[name]) for name in NODES))
                     rows.append(tuple(map(str, (change, _operations(xml), len(xml) // 1024, *usage))))
                     print_line("  " + ", ".join(rows[-1]))
-    print_line("\n" + table(rows))
-    return 0
+        faults = [line for name in NODES for line in _logged_faults(lab[name])]
+    print_line("\n".join(("", table(rows), *faults)))
+    return 1 if faults else 0
+
+
+def _logged_faults(node: Node) -> list[str]:
+    with node.file(LOG).open(encoding="utf-8") as log:
+        return [line.rstrip() for line in log if any(event in line for event in FAULT_EVENTS)]
 
 
 def _requests(change: int, count: int) -> list[Request]:
