@@ -19,26 +19,32 @@ class Requester:
     user: str
     """The account that connected locally or logged in remotely."""
     uid: int
+    """The client's user ID, or -1 for a remote client."""
     program: str = UNKNOWN_PROGRAM
     pid: int = 0
-    """The client's process ID, or 0 for a remote client."""
+    """The client's process ID, or 0 if the client is remote or outside the controller's PID namespace."""
     address: str = ""
     """The network address of a remote client."""
     acts_for: str = ""
     """The user whose permissions apply, if the account asked to act as another user."""
 
+    @property
+    def is_local(self) -> bool:
+        """Whether the client runs on this node."""
+        return self.uid >= 0
+
     def describe(self, node: str) -> str:
         """Return a description of the client, such as `stonith_admin.1234 (root on node1)`."""
         program = f"{self.program}.{self.pid}" if self.pid else self.program
         user = f"{self.user} for {self.acts_for}" if self.acts_for else self.user
-        where = f"from {self.address or 'another machine'} via" if not self.pid else "on"
+        where = "on" if self.is_local else f"from {self.address or 'another machine'} via"
         return f"{program} ({user} {where} {node or 'this node'})"
 
     @property
     def fields(self) -> dict[str, str | int | bool]:
         """The client's identity as structured log fields."""
-        told: dict[str, str | int | bool] = {"user": self.user, "door": LOCAL if self.pid else REMOTE}
-        if self.pid:
+        told: dict[str, str | int | bool] = {"user": self.user, "door": LOCAL if self.is_local else REMOTE}
+        if self.is_local:
             told |= {"uid": self.uid, "pid": self.pid}
         else:
             told["address"] = self.address

@@ -145,3 +145,9 @@ def test_log_is_rate_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     asyncio.run(flood())
     assert [note.text for note in seen[:3]] == ["no 0", "no 1", "no, bob"]
     assert [(note.fields["times"], note.text.endswith("most recently: no 99")) for note in seen[3:]] == [(98, True)]
+
+
+def test_a_client_outside_the_pid_namespace_is_local():
+    outside = Requester("root", 0, "crm", pid=0)
+    assert outside.describe("n1") == "crm (root on n1)"
+    assert outside.fields["door"] == "crmd.socket"
