@@ -5,7 +5,8 @@ import { renewAll } from "./renew.js";
 const OLD_MS = 12_000; // The page is stale after this long without a response.
 const HIDDEN_MS = 30_000; // A hidden page then closes its stream, to save connections (six per host) and battery.
 const REFRESH_MS = 60_000; // Time-dependent state changes without an event.
-const ANSWER_MS = 10_000;
+const ANSWER_MS = 10_000; // The timeout of a refresh while the stream is silent too.
+const SLOW_ANSWER_MS = 120_000; // The timeout otherwise. A large cluster's page can be slow.
 const READ_MS = 1000; // Ignore a confirmation this soon after the page changed, unless it includes a typed name.
 const ANNOUNCE_MS = 10_000; // The minimum interval between screen reader announcements.
 const SETTLED_MS = 1500; // A state must last this long to be announced.
@@ -32,18 +33,31 @@ let refreshedAt = Date.now();
 let changed = 0;
 let spoke = 0;
 let isRefreshing = false;
+let latestState; // The ID of the last state that the stream reported.
 let isOut = false; // Whether the session has ended.
 let isLost = document.body.classList.contains("old");
+
+/** Fetch this page again. Throw an error if the server does not respond in time. */
+async function fetchPage() {
+  const [request, began] = [new AbortController(), Date.now()];
+  const timer = setInterval(() => {
+    const limit = Date.now() - lastResponse > ANSWER_MS ? ANSWER_MS : SLOW_ANSWER_MS;
+    if (Date.now() - began >= limit) request.abort();
+  }, 1000);
+  try {
+    return await fetch(location.href, { signal: request.signal });
+  } finally {
+    clearInterval(timer);
+  }
+}
 
 /** Fetch this page again and merge the changes into the DOM. */
 async function refresh() {
   if (isRefreshing) return;
   isRefreshing = true;
+  const requestedState = latestState;
   try {
-    const patience = new AbortController();
-    const limit = setTimeout(() => patience.abort(), ANSWER_MS);
-    const answer = await fetch(location.href, { signal: patience.signal });
-    clearTimeout(limit);
+    const answer = await fetchPage();
     markAlive();
     if (answer.redirected && new URL(answer.url).pathname === "/login") {
       leave();
@@ -70,6 +84,8 @@ async function refresh() {
   } finally {
     isRefreshing = false;
   }
+  // The cluster may have changed while the page was being fetched.
+  if (latestState !== requestedState && latestState !== page.dataset.state && !document.hidden) refresh();
 }
 
 /** Show the status from other nodes while the local controller is not responding. */
@@ -114,8 +130,9 @@ function follow(wanted = true) {
   stream.addEventListener("state", (event) => {
     markAlive();
     const state = JSON.parse(event.data);
+    latestState = event.lastEventId;
     if (document.hidden) summarize(state.name, state.urgent);
-    else if (event.lastEventId !== page.dataset.state) refresh();
+    else if (latestState !== page.dataset.state) refresh();
     announce(state);
   });
   stream.addEventListener("event", (event) => {

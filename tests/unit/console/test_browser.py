@@ -26,6 +26,37 @@ def test_live_updates_preserve_typed_input(console: Served, window: Window) -> N
     assert window.tell("document.querySelectorAll('.copy').length == document.querySelectorAll('code.command').length")
 
 
+DELAY_FETCHES = """const original = window.fetch;
+  const released = new Promise((resolve) => (window.release = resolve));
+  window.fetch = async (address, options) => {
+    const answer = await original(address, options);
+    window.delayed = options.signal;
+    await released;
+    return answer;
+  }"""
+
+
+def test_a_slow_update_is_not_aborted_while_the_server_responds(console: Served, window: Window) -> None:
+    window.tell(DELAY_FETCHES)
+    console.change(SICK)
+    window.wait_until("!!window.delayed")
+    for number in range(6):
+        console.changed_by(f"user{number}", SICK.replace('value="shop"', f'value="shop{number}"'))
+        window.wait_for(f"user{number}: ")
+        window.wait(2000)
+    assert not window.tell("delayed.aborted")
+
+
+def test_a_change_during_an_update_is_shown_right_after_it(console: Served, window: Window) -> None:
+    window.tell(DELAY_FETCHES)
+    console.change(HEALTHY.replace('value="shop"', 'value="store"'))
+    window.wait_until("!!window.delayed")
+    console.change(SICK)
+    window.wait_until("told.textContent.includes('web is not running')")
+    window.tell("const now = Date.now(); Date.now = () => now; release()")  # This disables the periodic refresh.
+    window.wait_until("document.title.includes('web is not running')")
+
+
 def test_critical_problems_are_announced_once(console: Served, window: Window) -> None:
     read = "document.getElementById('told').textContent"
     console.change(SICK)
