@@ -213,6 +213,8 @@ class Features:
     migration: bool
     join: bool
     """The last member joins the running cluster."""
+    notify: bool = False
+    """The promotable clone and the bundle have clone notifications."""
 
 
 @dataclass(frozen=True)

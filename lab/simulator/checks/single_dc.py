@@ -8,7 +8,7 @@ from lab.simulator.checks.membership import MembershipWatch
 from lab.simulator.inspection import ProcessView
 from lab.simulator.scenario import Scenario
 from lab.simulator.world import World
-from lrmd.messages import Cancel, Execute, Forget, OrderStamp
+from lrmd.messages import Cancel, Execute, Forget, Operation, OrderStamp
 
 ENDS = ("stop", "monitor", "demote")
 """The actions that are allowed without quorum."""
@@ -57,7 +57,7 @@ class SingleDcWatch(Watch):
             self.fail(Invariant.SINGLE_DC, f"{node} accepts a request from {stamp} after one from {newest}")
         self._newest[node] = stamp
         self._is_of_the_only_dc(node, stamp)
-        if isinstance(order, Execute) and order.operation.action not in ENDS:
+        if isinstance(order, Execute) and _needs_quorum(order.operation):
             self._has_quorum(node, order)
 
     def _is_of_the_only_dc(self, node: str, stamp: OrderStamp) -> None:
@@ -94,3 +94,9 @@ class SingleDcWatch(Watch):
         if not self._membership.has_quorum(view):
             action, resource = order.operation.action, order.operation.resource
             self.fail(Invariant.SINGLE_DC, f"{node} accepts {action} of {resource} in a view without quorum: {view}")
+
+
+def _needs_quorum(operation: Operation) -> bool:
+    """Return whether an operation needs quorum. A clone notification is part of the action that it announces."""
+    action = operation.meta.get("CRM_meta_notify_operation") if operation.action == "notify" else operation.action
+    return action not in ENDS

@@ -97,6 +97,7 @@ def make(seed: int) -> Scenario:
             promotable="promotable" in has,
             migration="migration" in has,
             join=size > (3 if drawn["fencing"] == WATCHDOGS else 2) and rng.random() < 0.25,
+            notify=random.Random(f"notify of {seed}").random() < 0.5,
         ),
     )
     if on_corosync:

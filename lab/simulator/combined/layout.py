@@ -43,10 +43,11 @@ def configuration(scenario: Scenario) -> bytes:
     tops = {GROUP: f'<group id="{GROUP}">{primitive("ip")}{movable("1")}</group>'}
     tops |= {name: primitive(name) for name in scenario.services[2:]}
     constraints = [_location(name, home, "1000") for name, home in HOMES.items() if name in tops]
+    notify = {"notify": "true"} if features.notify else {}
     if features.migration:
         tops[MIGRANT] = _machine(MIGRANT, {"allow-migrate": "true"})
     if features.promotable:
-        meta = bundles.meta(CLONE, {"clone-max": 2, "promotable": "true"})
+        meta = bundles.meta(CLONE, {"clone-max": 2, "promotable": "true", **notify})
         tops[CLONE] = f'<clone id="{CLONE}">{meta}{_promotable(CLONED)}</clone>'
         constraints += (
             _after_promotion(CLONE, "vip"),
@@ -54,7 +55,7 @@ def configuration(scenario: Scenario) -> bytes:
         )
     if features.bundle:
         tops[BUNDLE] = (
-            f'<bundle id="{BUNDLE}">{bundles.meta(BUNDLE, {"container-attribute-target": "host"})}'
+            f'<bundle id="{BUNDLE}">{bundles.meta(BUNDLE, {"container-attribute-target": "host", **notify})}'
             f'<podman image="base" replicas="2" promoted-max="1"/>{_promotable(BUNDLED)}</bundle>'
         )
         constraints.append(_after_promotion(BUNDLE, "front"))
