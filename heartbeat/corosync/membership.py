@@ -58,6 +58,7 @@ class GroupViews:
         self._voted = voted
         self.ring: RingId | None = None
         self.ring_nodes: tuple[int, ...] = ()
+        self._ring_formed_at = Milliseconds(0)
         self.nodes: tuple[int, ...] = ()
         """The nodes that belong in the view: those in both the ring and the group. The group can have stale entries."""
         self._turns: dict[Process, int] = {}
@@ -101,7 +102,7 @@ class GroupViews:
 
     def ring_changed(self, ring: RingId, nodes: tuple[int, ...], now: Milliseconds) -> None:
         """Record a new Corosync ring."""
-        self.ring, self.ring_nodes = ring, tuple(sorted(nodes))
+        self.ring, self.ring_nodes, self._ring_formed_at = ring, tuple(sorted(nodes)), now
         self._count_nodes()
         for process, standing in self._said.items():
             if process.node not in nodes:
@@ -179,6 +180,11 @@ class GroupViews:
             self._gone_at.setdefault(incarnation, now)
 
     # proposals
+
+    def outdated_ms(self, now: Milliseconds) -> int:
+        """Return how long the view has included a lost member. A new ring restarts the agreement and this time."""
+        lost_at = [at for member, at in self._gone_at.items() if member not in self._goodbyes]
+        return now - max(self._ring_formed_at, min(lost_at, default=now))
 
     @property
     def is_settled(self) -> bool:

@@ -455,6 +455,15 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _stall_ms(self) -> int:
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
+    def _is_stuck(self, now: Milliseconds) -> bool:
+        """Return whether waiting another round for Corosync would break the bounded-exclusion guarantee.
+
+        The time that the node has already waited for a new view counts too, because the peers may be failing over.
+        """
+        round_ms = self._timeouts.keepalive_ms
+        is_overdue = self._views.outdated_ms(now) + round_ms > self._timeouts.stall_ms(is_new_ring=True)
+        return now + round_ms - self._answered_at > self._stall_ms or (is_overdue and self._turn_ends_with > 0)
+
     def _may_start_round_early(self, peer: Standing, now: Milliseconds) -> bool:
         """Return whether to send the next periodic status message now, directly after a peer's.
 
@@ -482,7 +491,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
         A peer's silence is measured in rounds, so a stalled Corosync ring does not make peers appear unresponsive.
         """
-        if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
+        if self._is_stuck(now):
             reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
             return self._rejoin("node.stalled", reason, now)
         effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]

@@ -265,6 +265,17 @@ def test_a_node_whose_ring_is_stuck_gives_its_view_up_within_two_deadtimes():
     begins_anew(group["n1"])
 
 
+@pytest.mark.parametrize("is_stuck", [True, False])
+def test_a_hung_peer_does_not_extend_the_limit_for_leaving_an_outdated_view(is_stuck):
+    group = Group()
+    group["n2"].hangs = True
+    group.ring(1, 2)
+    group.run(TOKEN_MS)
+    group.stands_still = is_stuck
+    group.run(2 * DEADTIME_MS - TOKEN_MS)
+    assert (group["n1"].names, bool(group["n1"].told(ViewLost))) == (("", True) if is_stuck else ("n1", False))
+
+
 @pytest.mark.parametrize(("waits_ms", "lives"), [(25_000, True), (35_000, False)])
 def test_a_new_ring_may_wait_for_its_quorum_device_as_long_as_corosync_does(waits_ms, lives):
     group = Group(2, device_ms=30_000)
