@@ -15,7 +15,7 @@ from cib.document import Document
 from cib.errors import CibError
 from manage.simulation.status_updates import write_changes
 from pengine.incremental_scheduler import IncrementalScheduler
-from pengine.scheduler import Outcome, schedule
+from pengine.scheduler import schedule
 from pengine.simulation.graph_execution import simulate
 from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
@@ -92,21 +92,6 @@ def with_room(seed: int, chance: Random) -> Document:
     return document
 
 
-def said(outcome: Outcome, names) -> dict[str, object]:
-    """The actions that stand for room on a node come in any order."""
-    found = told(outcome, names)
-    keys = {
-        each.actions[0].id: (each.actions[0].task_key, each.actions[0].node_name or "")
-        for each in outcome.graph.synapses
-    }
-    rows = [
-        (keys[each.actions[0].id], priority, sorted(keys.get(one, ("", "")) for one in each.inputs), fields)
-        for each, (_, priority, _, fields) in zip(outcome.graph.synapses, found["graph"], strict=True)
-    ]
-    found["graph"] = sorted(rows, key=lambda row: row[0][0] if row[0][0].startswith("load_stopped") else "")
-    return found
-
-
 def follow(seed: int) -> int:
     """Compare the decisions about a random cluster while it lives; return how many resources were left out."""
     chance = Random(seed)
@@ -122,7 +107,7 @@ def follow(seed: int) -> int:
         outcome = decisions.decide(live.state(), NOW)
         shorter += len(whole.cluster.by_id) - len(outcome.cluster.by_id)
         names = outcome.placements.keys()
-        assert said(outcome, names) == said(whole, names), f"seed {seed}, step {number}"
+        assert told(outcome, names) == told(whole, names), f"seed {seed}, step {number}"
         assert [each.utilization.get("memory", 0) for each in outcome.cluster.nodes] == [
             each.utilization.get("memory", 0) for each in whole.cluster.nodes
         ], f"seed {seed}, step {number}"
