@@ -27,6 +27,8 @@ class Result(msgspec.Struct, frozen=True):
     seconds: float = 0.0
     retryable: bool = False
     long: bool = False
+    error: str = ""
+    """The traceback of a failure. It names the random seed, which an interrupted run would otherwise lose."""
 
 
 def read(path: Path) -> dict[str, Result]:
@@ -80,4 +82,6 @@ class Recorder:
         crashed = report.when != "teardown"
         retryable = outcome == "failed" and not crashed and NO_RETRY not in map(tuple, report.user_properties)
         seconds = sum(each.duration for each in reports)
-        append(self._path, [Result(report.nodeid, outcome, time.time(), seconds, retryable, "long" in report.keywords)])
+        error = "\n".join(each.longreprtext for each in reports if each.failed).encode(errors="replace").decode()
+        is_long = "long" in report.keywords
+        append(self._path, [Result(report.nodeid, outcome, time.time(), seconds, retryable, is_long, error)])

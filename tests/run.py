@@ -188,6 +188,8 @@ class Runner:
     retry: bool
 
     def run_stages(self, chosen: list[Stage]) -> list[Outcome]:
+        for test in (test for stage in chosen for test in self._results(stage) if test.error):
+            print(f"== failed before the interruption: {test.test}\n{test.error}", flush=True)  # noqa: T201
         outcomes: list[Outcome] = []
         for stage in chosen:
             if other := next((each for each in chosen if each.beside == stage.name), None):

@@ -83,15 +83,17 @@ def test_a_stage_without_tests_fails(run_suite):
 
 
 @pytest.mark.slow
-def test_a_resumed_run_repeats_no_test_and_keeps_its_failures(run_suite):
+def test_a_resumed_run_repeats_no_test_and_keeps_its_failures(run_suite, capsys):
     source = """
 def test_a():
-    assert not first_time("a")
+    assert not first_time("a"), "seed 7"
 def test_b():
     if first_time("b"): raise KeyboardInterrupt
 """
     assert names(run_suite(source, "full").tests) == ["a"]
+    capsys.readouterr()
     outcome = run_suite(source, "full")
+    assert "AssertionError: seed 7" in capsys.readouterr().out
     assert (outcome.ok, [test.outcome for test in outcome.tests]) == (False, ["failed", "passed"])
 
 
