@@ -8,14 +8,13 @@ Source: Pacemaker Explained, "Scores", "Boolean values", "Durations and interval
 
 from __future__ import annotations
 
-from ipc.text.integer_parsing import is_number
+from ipc.text.integer_parsing import DIGITS_MAX, is_number
 
 INFINITY = 1_000_000
 """The score that means "always"; its negative means "never"."""
 
 MINUS_INFINITY = -INFINITY
 
-_DIGITS_MAX = 1000
 
 _ISO_DATE_MS = {
     "Y": 31_536_000_000,
@@ -137,12 +136,12 @@ def whole_number(text: str) -> int:
     """Parse an integer of any length, with optional leading whitespace and sign.
 
     Python's `int` rejects more than 4,300 digits, so the excess digits of a very long number are dropped. The result is
-    still large enough to exceed any limit that a caller checks.
+    still large enough to exceed any limit that a caller checks, and small enough to convert to a float.
     """
     text = text.strip()  # `int` rejects some characters that `str.isspace` accepts.
-    if len(text) <= _DIGITS_MAX:
+    if len(text) <= DIGITS_MAX:
         return int(text)
-    number = int(text.lstrip("+-").lstrip("0")[:_DIGITS_MAX] or "0")
+    number = int(text.lstrip("+-").lstrip("0")[:DIGITS_MAX] or "0")
     return -number if text.startswith("-") else number
 
 
