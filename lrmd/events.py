@@ -35,6 +35,10 @@ class SavedRecurring(msgspec.Struct, frozen=True):
     last_status: OperationStatus
     tolerated: ToleratedFailures | None = None
 
+    def __post_init__(self) -> None:
+        if not self.operation.interval_ms:
+            raise ValueError("a recurring operation has no interval")
+
 
 class SavedJob(msgspec.Struct, frozen=True):
     """An accepted non-recurring operation that has no result yet."""
