@@ -170,7 +170,8 @@ class RunDirectory:
         try:
             descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
             try:
-                os.write(descriptor, content)
+                while content:  # On a nearly full file system, a write stores only a part and raises no error.
+                    content = content[os.write(descriptor, content) :]
             finally:
                 os.close(descriptor)
             os.replace(temporary, path)

@@ -1,5 +1,6 @@
 """The state that the executor saves in its run directory and reads after a restart."""
 
+import errno
 import os
 import subprocess
 from pathlib import Path
@@ -108,3 +109,22 @@ def test_a_zombie_counts_as_gone() -> None:
     assert process_start_time(pid) is None
     os.waitpid(pid, 0)
     assert process_start_time(os.getpid()) is not None
+
+
+def test_a_partial_write_keeps_the_previous_file(tmp_path: Path, monkeypatch) -> None:
+    problems, write = [], os.write
+    directory = opened(tmp_path, problems)
+    directory.load()
+    directory.save_head(SavedHead(5, STAMP, 7))
+
+    def write_to_a_nearly_full_disk(descriptor, content):
+        if os.fstat(descriptor).st_size:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        return write(descriptor, content[:3])
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "write", write_to_a_nearly_full_disk)
+        directory.save_head(SavedHead(6, STAMP, 8))
+
+    assert [note.event for note in problems] == ["run-directory.write"]
+    assert opened(tmp_path).load()[0].head == SavedHead(5, STAMP, 7)
