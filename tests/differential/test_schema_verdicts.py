@@ -25,7 +25,7 @@ GRAMMARS = Path(os.environ.get("PCMK_schema_directory", "/usr/share/pacemaker"))
 MUTANTS = 2500 if FULL else 120
 VERSIONS = [name for name in schema_names() if name != "none" and (GRAMMARS / f"{name}.rng").is_file()]
 """Those that the installed Pacemaker knows."""
-PATIENCE_S = 600
+PATIENCE_S = 60
 MUTANTS_OF_ONE = 8
 
 pytestmark = pytest.mark.skipif(PEER is None or not VERSIONS, reason="Pacemaker's crm_verify is not installed")
@@ -35,8 +35,11 @@ def peer_accepts(root: Element, path: Path) -> bool:
     """What crm_verify says of the form; its exit status is about the meaning too, which these documents do not have."""
     path.write_bytes(serialise(root))
     assert PEER is not None
-    done = subprocess.run([PEER, "-x", str(path)], capture_output=True, text=True, timeout=PATIENCE_S, check=False)
-    return "validity error" not in done.stderr
+    try:
+        output = subprocess.run([PEER, "-x", str(path)], capture_output=True, timeout=PATIENCE_S, check=False).stderr
+    except subprocess.TimeoutExpired as error:
+        output = error.stderr or b""  # After the validation, Pacemaker's scheduler hangs on a few valid documents.
+    return b"validity error" not in output
 
 
 def errors(root: Element) -> list[Report]:
