@@ -93,9 +93,10 @@ def test_cancelled_timers_are_freed_before_their_deadline() -> None:
         effects += [SetTimer(f"action.{number}", 50_000), CancelTimer(f"action.{number}"), SetTimer("last", 90_000)]
     sizes = []
 
-    heard = bench.run(
-        lambda: bench.pump.post(HeartbeatGone()), lambda: sizes.append(len(bench.pump._heap)), bench.at(90_000)
-    )
+    def measure():
+        sizes.append(len(bench.pump._heap))  # noqa: SLF001 - retained timers have no visible effect
+
+    heard = bench.run(lambda: bench.pump.post(HeartbeatGone()), measure, bench.at(90_000))
 
     assert sizes == [2]
     assert [event.name for event in heard if isinstance(event, TimerFired)] == ["first", "last"]
