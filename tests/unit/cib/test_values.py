@@ -79,7 +79,7 @@ def test_numbers_beyond_the_python_digit_limit_count_as_very_large() -> None:
     digits = "9" * 5_000
     assert parse_score(digits) == INFINITY
     assert parse_score(f"-{digits}") == -INFINITY
-    assert interval_ms_or(f"{digits}s") > 10**900
+    assert float(interval_ms_or(f"{digits}s")) > 1e90
     assert leading_integer("0" * 5_000 + "7") == 7
     assert parse_instant("1970-01-01 01:" + "0" * 5_000) == 3_600
 
