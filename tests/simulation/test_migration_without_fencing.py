@@ -4,6 +4,7 @@ import pytest
 
 from cib.requests import Request
 from crmd.messages import ApplyCib, CleanupResource, ConfirmFenced
+from lab.simulator.faults.remote_nodes import kill_both
 from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.nodes.hypervisor import ARRIVES, STAYS
 from tests.simulation.test_remote_migration import operations, running_on
@@ -147,3 +148,23 @@ def test_guest_fails_over_if_the_target_is_lost_after_the_migration(is_stopping)
     stage.run(10_000)
 
     assert len(stage.where("vm")) == 1
+
+
+@pytest.mark.parametrize("refresh", [False, True])
+@pytest.mark.parametrize("target", ["a", "c"])
+def test_guest_that_arrives_from_an_unreachable_remote_node_is_not_started_twice(target, refresh):
+    stage = running_on("r1", 12_000, fencing=False)
+    stage.clients.prefer("vm", target)
+    stage.run_until(lambda: operations(stage))
+    kill_both(stage.all_machines["r1"])
+    stage.run(10)  # The connection closes before the DC records the migration as pending.
+    stage.cut_links("r1", *MEMBERS)
+    stage.run(500)
+    if refresh:
+        stage.ask("a", CleanupResource(1, "vm", "", refresh=True))
+    stage.run(13_000)
+    stage.clients.prefer("vm", "b")
+
+    stage.run(120_000)
+
+    assert (stage.where("vm"), stage.violations) == (["b"], [])

@@ -73,7 +73,6 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
         return graph
     nodes = {block: {node for node, each in restrictions.items() if block in each.blocked} for block in Block}
     blocked = _blocked_starts(graph, restrictions, nodes[Block.STARTS], cluster_size)
-    blocked |= _blocked_migration_checks(graph, nodes[Block.MIGRATION_CHECKS])
     owners = {action.node_name for action in _connects(graph, nodes[Block.OWNER_SHUTDOWN])}
     blocked |= {
         action.id
@@ -83,6 +82,7 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
         or (action.task == "do_shutdown" and action.node_name in owners)
         or connection_of(action) in nodes[Block.CONNECTION]
     }
+    blocked |= _blocked_migration_checks(graph, nodes[Block.MIGRATION_CHECKS], blocked)
     return _without(graph, blocked)
 
 
@@ -104,20 +104,22 @@ def _blocked_starts(
     }
 
 
-def _blocked_migration_checks(graph: Graph, nodes: set[str]) -> set[int]:
+def _blocked_migration_checks(graph: Graph, nodes: set[str], blocked: set[int]) -> set[int]:
     """Return the ids of the stop and probe actions to withhold while a resource may still be live-migrating from one of
     `nodes`.
 
     Such an action would record the resource as stopped, although it could arrive a moment later. Other stops that are
     only prerequisites of these actions are withheld too. A probe is allowed if it is needed to connect to one of
-    `nodes`, because that node could otherwise never join.
+    `nodes`, because that node could otherwise never join. That does not apply if the connection must wait anyway, for
+    one of these stops or for an action in `blocked`.
     """
     checks = [action for action in _actions(graph) if not nodes.isdisjoint(action.migration_sources)]
     if not checks:
         return set()
-    needed = _with_inputs(graph, _connects(graph, nodes))
+    stops = {each.id for each in checks if each.task != "monitor"}
+    needed = _with_inputs(graph, _connects(_without(graph, blocked | stops), nodes))
     preparations = _with_inputs(graph, checks) & {action.id for action in _deactivations(graph)}
-    return {each.id for each in checks if each.task != "monitor" or each.id not in needed} | (preparations - needed)
+    return stops | (({each.id for each in checks} | preparations) - needed)
 
 
 def without_stops(graph: Graph, nodes: Collection[str]) -> Graph:

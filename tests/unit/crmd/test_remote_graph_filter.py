@@ -77,6 +77,12 @@ def test_a_probe_that_the_connection_needs_is_allowed():
     assert left(whole, Block.MIGRATION_CHECKS) == ["monitor router n2 r1", "start r1 n1"]
 
 
+@pytest.mark.parametrize("blocked", ["stop vm r1", "stop other n3 r1"])
+def test_a_probe_is_withheld_if_the_connection_also_waits_for_a_blocked_action(blocked):
+    whole = graph(("monitor vm n2 r1",), (blocked,), ("stop r1 n2", 0, 1), ("start r1 n2", 2))
+    assert left(whole, Block.MIGRATION_CHECKS | Block.OPERATIONS) == []
+
+
 def test_result_from_a_container_is_attributed_to_its_bundle_node():
     start = Operation("db", AGENT, "start", 0, 1000, {})
     inside = bundle_node_mapping.for_host(Order(OrderStamp(1, 1, "n1", 1), start), "pg-0", "pg-podman-0").operation
