@@ -110,7 +110,7 @@ class IncidentFiles:
         """Remove the oldest incidents from the incident file if they are too old or the file is too large.
 
         The file's first line then holds the end time of the newest incident that was removed. The file is streamed,
-        because malloc would retain a buffer of its size for every thread that has read it whole.
+        because reading it whole would permanently add about twice its size to the memory of the process.
         """
         path, oldest = self._directory / ENDED, int(time.time() * 1000) - AGE_MAX_MS
         size = path.stat().st_size
