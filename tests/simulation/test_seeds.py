@@ -58,7 +58,7 @@ def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
 
 @pytest.mark.timeout(0)
 def test_combined_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
-    seeds = [COMBINED[each] for each in (4, 11, 12, 14, 29)]
+    seeds = [COMBINED[each] for each in (4, 11, 12, 14, 29, 57)]
     results = run_fresh("combined", FULL_SEEDS // 20, COMBINED) if FULL else run_many(seeds, JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
