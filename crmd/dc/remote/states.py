@@ -218,6 +218,8 @@ class Restriction(NamedTuple):
     blocked: Block
     resources: frozenset[str] | AllResources = frozenset()
     """The resources to which `Block.STARTS` applies."""
+    with_history: frozenset[str] = frozenset()
+    """The resources that the cluster has probed or run on the node."""
 
 
 def classify(facts: Facts) -> State:
@@ -236,7 +238,7 @@ def restriction(state: State, facts: Facts, history: History) -> Restriction:
     resources = _possibly_active(state, facts, history)
     if isinstance(resources, frozenset) and facts.presence is Presence.UP:
         resources |= history.erased
-    return Restriction(blocked, resources)
+    return Restriction(blocked, resources, history.recorded | history.erased | facts.session.in_flight)
 
 
 def waits_for_lease(state: State, facts: Facts) -> bool:

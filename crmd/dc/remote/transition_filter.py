@@ -7,11 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from crmd.dc.remote.states import Block, Restriction
 from crmd.recorded.remote_connection_results import CONNECTION, CONNECTS
 from crmd.recorded.resources_left_running import activations, without
 from crmd.recorded.transition_actions import interval_ms, meta
-from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph
+from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph, Synapse
+
+_Awaited = dict[int, set[str]]
+"""The ids of withheld actions, each with the nodes that must first join or be known to be down."""
 
 
 def connection_of(action: Action) -> str | None:
@@ -72,9 +77,8 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
     if not restrictions:
         return graph
     nodes = {block: {node for node, each in restrictions.items() if block in each.blocked} for block in Block}
-    blocked = _blocked_starts(graph, restrictions, nodes[Block.STARTS], cluster_size)
     owners = {action.node_name for action in _connects(graph, nodes[Block.OWNER_SHUTDOWN])}
-    blocked |= {
+    blocked = {
         action.id
         for action in _actions(graph)
         if (action.kind == RSC_OP and action.node_name in nodes[Block.OPERATIONS])
@@ -82,44 +86,80 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
         or (action.task == "do_shutdown" and action.node_name in owners)
         or connection_of(action) in nodes[Block.CONNECTION]
     }
-    blocked |= _blocked_migration_checks(graph, nodes[Block.MIGRATION_CHECKS], blocked)
-    return _without(graph, blocked)
+    starts, prerequisites = _blocked_starts(graph, {n: restrictions[n] for n in nodes[Block.STARTS]}, cluster_size)
+    stops, probes = _blocked_migration_checks(graph, nodes[Block.MIGRATION_CHECKS], blocked | starts)
+    blocked |= starts | stops
+    awaited = prerequisites | probes
+    return _without(_connect_first(graph, awaited, blocked), blocked | set(awaited))
 
 
 def _blocked_starts(
-    graph: Graph, restrictions: Mapping[str, Restriction], nodes: Collection[str], cluster_size: int
-) -> set[int]:
-    """Return the ids of the start and promote actions that must be withheld because of the state of the remote nodes in
-    `nodes`.
+    graph: Graph, restrictions: Mapping[str, Restriction], cluster_size: int
+) -> tuple[set[int], _Awaited]:
+    """Return the starts and promotions of resources that may be active on the nodes in `restrictions`.
 
-    Actions that are needed to connect to one of those nodes are allowed. This exception does not cover guest and bundle
-    nodes, because connecting to them does not reveal whether their container already runs elsewhere.
+    Prerequisites are returned separately. These are resources, such as a VPN, that a connection is ordered after. A
+    node that waits for a prerequisite blocks only the prerequisites that have a history on it. The container of a guest
+    or bundle node is not a prerequisite, because connecting does not reveal whether it already runs elsewhere.
     """
-    needed = _with_inputs(graph, (each for each in _connects(graph, nodes) if not meta(each, "container")))
-    sets = {restrictions[node].resources for node in nodes}
-    return {
-        action.id
-        for action in activations(graph, cluster_size)
-        if action.id not in needed and action.resource and any(action.resource.id in each for each in sets)
-    }
+    names = {action.id: action.resource.id for action in activations(graph, cluster_size) if action.resource}
+    connects = _remote_connects(graph, restrictions)
+    needed = _with_inputs(graph, connects)
+    sets = {each.resources for each in restrictions.values()}
+    starts = {action for action in names.keys() - needed if any(names[action] in each for each in sets)}
+    prerequisites = (names.keys() & needed) - {action.id for action in connects}
+    waiting = connected_by(graph) - connected_by(_without(graph, set(prerequisites)))
+
+    def blocking_nodes(resource: str) -> set[str]:
+        return {
+            node
+            for node, each in restrictions.items()
+            if resource in each.resources and (node not in waiting or resource in each.with_history)
+        }
+
+    return starts, {action: nodes for action in prerequisites if (nodes := blocking_nodes(names[action]))}
 
 
-def _blocked_migration_checks(graph: Graph, nodes: set[str], blocked: set[int]) -> set[int]:
-    """Return the ids of the stop and probe actions to withhold while a resource may still be live-migrating from one of
-    `nodes`.
+def _blocked_migration_checks(graph: Graph, nodes: set[str], blocked: set[int]) -> tuple[set[int], _Awaited]:
+    """Return the stops and the probes to withhold while a resource may still be live-migrating from one of `nodes`.
 
-    Such an action would record the resource as stopped, although it could arrive a moment later. Other stops that are
-    only prerequisites of these actions are withheld too. A probe is allowed if it is needed to connect to one of
-    `nodes`, because that node could otherwise never join. That does not apply if the connection must wait anyway, for
-    one of these stops or for an action in `blocked`.
+    Such an action would record the resource as stopped, although it could arrive a moment later. Other stops that only
+    prepare for these actions are withheld too, unless a connection needs them and depends on no action in `blocked`.
     """
     checks = [action for action in _actions(graph) if not nodes.isdisjoint(action.migration_sources)]
     if not checks:
-        return set()
-    stops = {each.id for each in checks if each.task != "monitor"}
-    needed = _with_inputs(graph, _connects(_without(graph, blocked | stops), nodes))
+        return set(), {}
+    probes = {each.id: nodes.intersection(each.migration_sources) for each in checks if each.task == "monitor"}
     preparations = _with_inputs(graph, checks) & {action.id for action in _deactivations(graph)}
-    return stops | (({each.id for each in checks} | preparations) - needed)
+    stops = {each.id for each in checks} - probes.keys()
+    needed = _with_inputs(graph, _connects(_without(graph, blocked | stops), nodes))
+    return stops | (preparations - needed), probes
+
+
+def _connect_first(graph: Graph, awaited: _Awaited, blocked: set[int]) -> Graph:
+    """Return the graph with no remote node's connection waiting for a start or probe that waits for that node.
+
+    The two would otherwise wait forever. If the node is unreachable without the withheld start, it is recovered like
+    any lost node. A connection that depends on an action in `blocked` still waits.
+    """
+    if not awaited:
+        return graph
+    connects = _remote_connects(_without(graph, set(blocked)), set().union(*awaited.values()))
+    needed = _with_inputs(graph, connects)
+    nodes = {node for action in needed for node in awaited.get(action, ())}
+    nodes &= {connection_of(action) for action in connects}
+    if not nodes:
+        return graph
+    first = {action.id for action in _actions(graph) if action.id in needed and connection_of(action) in nodes}
+    kept = first | {action.id for action in _actions(without(graph, blocked | set(awaited)))}
+
+    def reordered(synapse: Synapse) -> Synapse:
+        (action,) = synapse.actions
+        if action.id not in first:
+            return synapse
+        return replace(synapse, inputs=tuple(sorted(_with_inputs(graph, [action]) & kept - {action.id})))
+
+    return replace(graph, synapses=tuple(map(reordered, graph.synapses)))
 
 
 def without_stops(graph: Graph, nodes: Collection[str]) -> Graph:
@@ -143,6 +183,11 @@ def _actions(graph: Graph) -> Iterator[Action]:
 
 def _connects(graph: Graph, nodes: Collection[str]) -> list[Action]:
     return [each for each in _actions(graph) if each.task in CONNECTS and connection_of(each) in nodes]
+
+
+def _remote_connects(graph: Graph, nodes: Collection[str]) -> list[Action]:
+    """Return the actions that connect to `nodes`, except to guest and bundle nodes."""
+    return [each for each in _connects(graph, nodes) if not meta(each, "container")]
 
 
 def _deactivations(graph: Graph) -> list[Action]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.values.scalars import INFINITY
-from crmd.recorded.transition_actions import is_cancel, is_delete, waits_for_result
+from crmd.dc.remote.transition_filter import connection_of
+from crmd.recorded.transition_actions import is_cancel, is_delete, meta, waits_for_result
 from ipc.log.record import Note
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.checks.suite import Invariants
@@ -29,6 +30,9 @@ class TransitionWatch(Watch):
         self._synapses: dict[int, dict[int, Synapse]] = {}
         """The synapses by transition number and action id."""
         self._aborted_at: dict[int, int] = {}
+        self._requested: set[tuple[int, int]] = set()
+        self._skipped: set[tuple[int, int]] = set()
+        """The actions that a connection did not wait for, by transition and id. They must never be requested."""
 
     def decided(self, graph: Graph) -> None:
         """Record the graph that the scheduler has returned."""
@@ -68,8 +72,13 @@ class TransitionWatch(Watch):
         # Actions that became ready in the same instant as the abort may still be sent.
         if self._aborted_at.get(transition, self.world.now) < self.world.now and synapse.priority < INFINITY:
             self.fail(Invariant.GRAPH_ORDER, f"{what} in transition {transition}, which was aborted")
+        if (transition, identity) in self._skipped:
+            self.fail(Invariant.GRAPH_ORDER, f"{what} after a connection that depends on it")
+        self._requested.add((transition, identity))
         for needed in _operations_before(synapse, self._synapses[transition]):
-            if not invariants.executor.has_result(self._uuid, transition, needed.id):
+            if (transition, needed.id) not in self._requested and _may_skip(action, needed):
+                self._skipped.add((transition, needed.id))
+            elif not invariants.executor.has_result(self._uuid, transition, needed.id):
                 self.fail(Invariant.GRAPH_ORDER, f"{what}, but {needed.task_key} on {needed.node_name} has no result")
         node = self._invariants.members.get(action.node_name or "")
         if node is not None and action.task == "start":
@@ -92,6 +101,13 @@ class TransitionWatch(Watch):
         running = (machine.controller for name, machine in self._invariants.members.items() if name in taking_part)
         serving = (each for each in running if each and each is not self._dc and each.core.dc and each.term() == term)
         return [each.node for each in serving if not each.works_apart and not _taking_part(each, node)]
+
+
+def _may_skip(action: Action, needed: Action) -> bool:
+    """Return whether `action` belongs to a remote node's connection, and `needed` may have to wait for that node."""
+    if not connection_of(action) or meta(action, "container"):
+        return False
+    return needed.task in ("start", "promote") or (needed.task == "monitor" and bool(needed.migration_sources))
 
 
 def _operations_before(synapse: Synapse, graph: dict[int, Synapse]) -> Iterator[Action]:

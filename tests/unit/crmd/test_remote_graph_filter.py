@@ -62,6 +62,17 @@ def test_a_resource_that_the_connection_needs_is_started():
     assert left(whole, Block.STARTS) == ["start vpn n1", "start r1 n1"]
 
 
+def test_a_prerequisite_waits_for_a_node_that_can_connect_without_it():
+    whole = graph(("start vpn n1",), ("start r1 n1", 0), ("start r2 n2",))
+    assert left(whole, Block.STARTS, nodes=("r1", "r2")) == ["start r2 n2"]
+
+
+def test_a_connection_that_skips_its_prerequisite_still_waits_for_the_fencing():
+    whole = graph(("stonith - n3",), ("start vpn n1", 0), ("start r1 n1", 1))
+    allowed = without_blocked(whole, {"r1": Restriction(Block.STARTS, ALL_RESOURCES, frozenset({"vpn"}))}, 3)
+    assert {each.id: each.inputs for each in allowed.synapses} == {0: (), 2: (0,)}
+
+
 def test_resources_that_other_connections_need_are_not_started():
     whole = graph(("start box n1",), ("start box-0 n1", 0), ("start vpn n1",), ("start r2 n1", 2), ("start r1 n2",))
     assert left(whole, Block.STARTS, nodes=("r1", "box-0")) == ["start r1 n2"]
@@ -72,9 +83,9 @@ def test_dependents_are_not_stopped_for_a_blocked_stop():
     assert left(whole, Block.MIGRATION_CHECKS) == ["stop other n3"]
 
 
-def test_a_probe_that_the_connection_needs_is_allowed():
+def test_a_connection_does_not_wait_for_a_probe_that_waits_for_its_node():
     whole = graph(("monitor router n2 r1",), ("start r1 n1", 0), ("monitor vm n2 r1",))
-    assert left(whole, Block.MIGRATION_CHECKS) == ["monitor router n2 r1", "start r1 n1"]
+    assert left(whole, Block.MIGRATION_CHECKS) == ["start r1 n1"]
 
 
 @pytest.mark.parametrize("blocked", ["stop vm r1", "stop other n3 r1"])
