@@ -157,13 +157,11 @@ function follow(wanted = true) {
 function tryAgain() {
   follow(false);
   clearTimeout(retry);
-  retry = setTimeout(async () => {
+  retry = setTimeout(() => {
     retry = undefined;
     if (document.hidden || isOut) return;
-    await refresh(); // This detects an expired session.
-    if (isOut) return;
-    if (Date.now() - lastResponse < OLD_MS) follow();
-    else tryAgain();
+    follow(); // Without the stream, the refresh of a slow page would time out.
+    refresh(); // This detects an expired session.
   }, PAUSES_MS[Math.min(attempt++, 3)] * (0.75 + Math.random() / 2));
 }
 
@@ -176,7 +174,7 @@ function watch() {
       `No response from ${silence.dataset.node} since ${clock(lastResponse)}. Showing the status from ${state}.`;
     silence.hidden = false;
   }
-  if (!retry) tryAgain(); // After a suspend, a dead connection raises no error.
+  if (!retry && !isRefreshing) tryAgain(); // After a suspend, a dead connection raises no error.
 }
 
 /** Show the number of critical problems in the title of a hidden tab. */

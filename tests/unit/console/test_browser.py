@@ -47,6 +47,14 @@ def test_a_slow_update_is_not_aborted_while_the_server_responds(console: Served,
     assert not window.tell("delayed.aborted")
 
 
+def test_a_broken_stream_is_reconnected_while_an_update_is_slow(console: Served, window: Window) -> None:
+    window.tell(DELAY_FETCHES)
+    window.tell("const now = Date.now; Date.now = () => now() + 20_000")  # The stream appears to have gone silent.
+    window.wait_until("!!window.delayed")
+    console.changed_by("user1", SICK)
+    window.wait_until("told.textContent.includes('web is not running')")
+
+
 def test_a_change_during_an_update_is_shown_right_after_it(console: Served, window: Window) -> None:
     window.tell(DELAY_FETCHES)
     console.change(HEALTHY.replace('value="shop"', 'value="store"'))
