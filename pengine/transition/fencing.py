@@ -245,6 +245,8 @@ def fence_guest(cluster: Cluster, node: Node) -> Action:
     fencing = fence_action(cluster, node, operation, False, "guest is unclean")
     fencing.set(PSEUDO | RUNNABLE)
     fencing.clear(OPTIONAL)
+    if cluster.state.as_run and not launcher.managed:
+        fencing.clear(RUNNABLE)  # No action stops the guest, so it may keep running.
     marks = UNRUNNABLE_FIRST_BLOCKS | FIRST_IMPLIES_THEN
     # Pacemaker waits for only one stop. During a migration, however, the guest may survive on a second node.
     for each in tuple(launcher.work.actions_by_task.get("stop", ())):
