@@ -325,17 +325,27 @@ class Controller:
     def _executor_replaced(self) -> None:
         """Report the state of all local resources to the DC after the executor has restarted.
 
-        This is needed because operation requests may have been lost in the restart.
+        Requests and results may have been lost in the restart. During an election or a join, the report waits until
+        this node begins its term or would confirm the join.
         """
         node, follower = self._member.node, self._member.follower
-        if not node.replaced:
+        if not node.has_unreported_state:
             return
-        node.replaced = False
         if self._dc is not None:
             follower.wait_for_table(self._dc.term)
         elif follower.serving:
-            follower.join_again()
-            self._input(FsaInput.OFFER)
+            self._join_again()
+
+    def _join_again(self) -> None:
+        self._member.follower.join_again()
+        self._input(FsaInput.OFFER)
+
+    def _complete_join(self) -> None:
+        """Confirm the join, or repeat it if the DC does not have the current executor's state."""
+        if self._member.node.has_unreported_state:
+            self._join_again()
+        else:
+            self._input(FsaInput.JOINED)
 
     def _from_heartbeat(self, message: HeartbeatToController) -> None:
         now, member, dc = self._now, self._member, self._dc
@@ -515,7 +525,7 @@ class Controller:
                 self._configure_fencer()
             case ReplicaInStep(view, round_):
                 if dc is None and member.follower.in_step(view, round_):
-                    self._input(FsaInput.JOINED)
+                    self._complete_join()
             case CibAdopted(ok):
                 if dc is not None:
                     dc.adopted(now, ok=ok)
@@ -619,7 +629,7 @@ class Controller:
         member = self._member
         assert member.membership.view is not None
         term = Term(member.membership.view.number, member.election.round, self._me)
-        continuing = member.follower.served == self._handover.term != NO_TERM
+        continuing = member.follower.served == self._handover.term != NO_TERM and not member.node.has_unreported_state
         if not member.follower.accept_oneself(term):
             # This node accepted another DC in the same round before it counted the votes.
             member.election.next_round("two nodes won the same DC election round", self._now)

@@ -213,6 +213,7 @@ class Follower:
         """Send the join request to the DC, now that lrmd has reported the state of the local resources."""
         offer, self._pending = self._pending, None
         if offer is not None:
+            self._node.replaced = False
             self._outbox.send(offer.term.dc, self.request(offer.term, table, stopping))
 
     def wait_for_table(self, term: Term) -> None:

@@ -70,6 +70,11 @@ class LocalExecutor:
 
     # the executor
 
+    @property
+    def has_unreported_state(self) -> bool:
+        """Whether a restarted lrmd is connected, and no join request has reported its state yet."""
+        return self.replaced and self.connected
+
     def executor_connected(self) -> None:
         """Ask lrmd for the state of all its resources, after the connection to lrmd has been established."""
         self.connected = True
@@ -109,10 +114,11 @@ class LocalExecutor:
                     self.active.forgotten(message.resource)
                 self.open_orders.forgotten(message)
             case ResourceTable():
+                # The DC must get the state before the replies to lost requests. A lost start may have succeeded.
+                self._outbox.put(TableHere(message))
                 self.active.table(message)
                 self.open_orders.table(message)
                 self.local_stop.retry()
-                self._outbox.put(TableHere(message))
             case Ran():
                 self._outbox.put(RanHere(message))
             case Accepted() | Agents():
