@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from lab.simulator.checks.fencing import target_of
 from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
 from lrmd.messages import Operation
 
@@ -71,9 +72,7 @@ class Power:
             names = "".join(f"{name},\n" for name in self._cluster.all_machines)
             world.after(world.delay(5, 50), lambda: done(0, names))
         else:
-            target = next(
-                (operation.parameters[k] for k in ("port", "plug", "nodename") if k in operation.parameters), ""
-            )
+            target = target_of(operation.parameters)
             # A node that a fabric cuts off keeps running and later resets itself, which counts as a second loss.
             cuts_power = action in ("off", "reboot") and self._cluster.scenario.devices != "fabric"
             if cuts_power and target in self._cluster.all_machines:

@@ -38,7 +38,7 @@ class _Reset:
     life: ProcessView | None
     """The target's heartbeat process at that time, if it shared a view with the requester."""
     seen: int
-    """The target's generation as the requester then knew it. Views queued during a pause may contain a later one."""
+    """The target's generation as the controller knew it when it sent the request to its executor."""
     outlived: bool = False
     """Whether the target had rejoined as a new incarnation before the power cut.
 
@@ -66,6 +66,11 @@ class FencingWatch(Watch):
         """For each node, the last boot that a device ended and the number of consecutive resets."""
         self._used: set[tuple[str, int]] = set()
         """The (node, boot count) pairs during which a resource was started."""
+        self._seen_at_request: dict[tuple[str, str], int] = {}
+
+    def requested(self, by: str, target: str) -> None:
+        """Record that a controller asks its executor to fence a node. A stalled executor runs the agent much later."""
+        self._seen_at_request[by, target] = _last_seen(self._members[by], target)
 
     def begins(self, by: MachineView, target: MachineView, *, goes_on: bool = False) -> None:
         """Check a fence action that begins. `goes_on` means that another device has already cut one power supply."""
@@ -80,9 +85,8 @@ class FencingWatch(Watch):
             text = f"{by.name} fences {target.name} again, although it has been off since {done.by.name} fenced it"
             self.fail(Invariant.SINGLE_FENCING, text)
         incarnation = target.messaging if _sees(by, target) else None
-        reset = _Reset(
-            by, by.controller, by.executor, self.world.now, target.boots, incarnation, _last_seen(by, target.name)
-        )
+        seen = self._seen_at_request.pop((by.name, target.name), _last_seen(by, target.name))
+        reset = _Reset(by, by.controller, by.executor, self.world.now, target.boots, incarnation, seen)
         self._under_way.setdefault(target.name, []).append(reset)
 
     def _knows(self, by: MachineView, target: str, done: _Reset) -> bool:
@@ -163,6 +167,11 @@ class FencingWatch(Watch):
             if alive and self.world.now - reset.began >= KNOWN_MS and _together(node, reset.by):
                 text = f"a resource is started on {node.name}, which {reset.by.name} began to fence at {reset.began} ms"
                 self.fail(Invariant.SINGLE_FENCING, text)
+
+
+def target_of(parameters: Mapping[str, str]) -> str:
+    """Return the node that a fence agent's parameters name."""
+    return next((parameters[name] for name in ("port", "plug", "nodename") if name in parameters), "")
 
 
 def _last_seen(node: MachineView, other: str) -> int:

@@ -54,6 +54,7 @@ from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
 from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer
+from lab.simulator.checks.fencing import target_of
 from lab.simulator.checks.private_attributes import AGENT
 from lab.simulator.checks.transitions import TransitionWatch
 from lab.simulator.nodes.agents import SimulatedResources
@@ -62,7 +63,7 @@ from lab.simulator.nodes.process import RemoteLink, SimulatedProcess, SimulatedS
 from lab.simulator.nodes.scheduler import SchedulerProcess
 from lab.simulator.scenario import MARK
 from lab.simulator.world import BOOT_OFFSET_MS
-from lrmd.messages import Cancel, Execute, Forget, Operation
+from lrmd.messages import Cancel, Execute, Forget, Operation, RunOnce
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from stonith.fencer import Fencer
@@ -248,6 +249,8 @@ class ControllerProcess(SimulatedProcess):
                     self.machine.cluster.invariants.private.forwarded(self, effect.message)
                     if self.state is not None:
                         self.machine.cluster.invariants.isolation.ordered(effect.message.operation, self.state.members)
+                if isinstance(effect.message, RunOnce) and effect.message.action in ("off", "reboot"):
+                    self.machine.cluster.invariants.fencing.requested(self.node, target_of(effect.message.parameters))
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
             case OpenLink(link):
