@@ -177,6 +177,9 @@ class CombinedCluster(StormCluster):
     def _settle(self, after: str) -> None:
         if not self._wait_for(lambda: not self.unsettled(), SETTLE_MS):
             self.invariants.fail(Invariant.CONVERGENCE, f"{SETTLE_MS // 1000} s after {after}: {self.unsettled()}")
+        # Unfence the nodes. A fabric-fenced node would otherwise reset itself during the next request.
+        for machine in self.all_machines.values():
+            machine.get_disks_back()
 
     def _wait_for(self, condition: Callable[[], bool], limit_ms: int) -> bool:
         held_ms, quiet_ms = 0, QUIET_MS + self.scenario.large * 4 * self.tempo.apart[1]
