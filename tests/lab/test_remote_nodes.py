@@ -132,6 +132,21 @@ def test_service_survives_link_member_and_executor_failures_until_its_node_is_lo
     assert [line for line in site.story() if "node2" not in line][:2] == ["db7 start", "db7 power-off"]
 
 
+@pytest.mark.long(seconds=20, watches=CORES)
+def test_the_manuals_vpn_fails_over_without_disturbing_the_remote_node(make_site):
+    site = make_site(3)
+    section = (ROOT / "docs/user/remote-nodes.md").read_text().partition("### Connections that depend on")[2]
+    example = section.partition("```crm\n")[2].partition("```")[0]
+    assert "vpn db7" in example
+    site.configure(f"primitive vpn ocf:lab:Logged params lab={site.lab.directory}\nlocation l vpn 50: node3\n{example}")
+    site.placed(vpn="node3")
+
+    site.lab.power_cut("node3")
+
+    site.placed(web="db7", db7=("node1", "node2"), vpn=("node1", "node2"))
+    assert ([line for line in site.story() if "node3" not in line], site.fenced()) == (["db7 start"], ["node3"])
+
+
 def test_remote_node_leaves_cleanly_and_rejoins(make_site):
     site = make_site()
     site.there("attrd_updater --private -n lsn -U 12")
