@@ -26,6 +26,8 @@ MAY_ARRIVE_FROM = "CRM_meta_may_arrive_from"
 
 The result is recorded with a `migrate_source` but no `migrate_target`.
 """
+FREES_RESOURCES = "CRM_meta_frees_resources"
+"""Marks the fencing of a node in maintenance. Only the next scheduler run can recover the node's resources."""
 BUNDLE_PART = "CRM_meta_bundle"
 """The attribute that gives the bundle id in operations of a bundle's containers, addresses and connections."""
 BUNDLE_HOST = "CRM_meta_bundle_host"

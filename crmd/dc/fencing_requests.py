@@ -20,7 +20,7 @@ from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import KnownDown
 from ipc.text.integer_parsing import is_number
 from ipc.time_units import Milliseconds
-from pengine.graph import Action
+from pengine.graph import FREES_RESOURCES, Action
 from stonith.device import FenceAction
 
 FENCE_RETRY_TIMER = Timer(TimerOwner.DC, "fence")
@@ -257,7 +257,7 @@ class FencingRequests:
     def _confirm(self, entry: _Fencing, now: Milliseconds) -> None:
         if action := self._transitions.in_flight(entry.transition, entry.action_id):
             self._transitions.end(action, now, done=True)
-        else:
+        if action is None or FREES_RESOURCES in (action.attributes or {}):
             self._transitions.abort(f"{entry.target} was fenced", now)
 
     def _failed(self, entry: _Fencing, reason: str, now: Milliseconds) -> None:

@@ -23,6 +23,7 @@ from pengine.constants import (
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
 )
+from pengine.graph import FREES_RESOURCES
 from pengine.status.migration_history import may_host_migratable
 from pengine.transition.clone_notifications import order_notifications_after_fencing
 from pengine.transition.probes import may_be_on_remote
@@ -54,6 +55,8 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
             continue
         if have_managed and node.unclean and can_fence(cluster, node):
             fencing = fence_action(cluster, node, None, False, "node is unclean")
+            if cluster.state.as_run and node.maintenance:
+                fencing.meta[FREES_RESOURCES.removeprefix("CRM_meta_")] = "true"
             order_after_fencing(cluster, fencing)
             if node is cluster.dc:
                 dc_down = fencing

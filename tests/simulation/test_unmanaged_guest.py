@@ -62,9 +62,10 @@ def test_resources_stay_in_a_failed_guest_until_it_is_managed_again(setting, is_
     assert (stage.where("db"), stage.violations) == (["r2"], [])
 
 
-def test_resources_are_recovered_when_the_host_of_a_blocked_guest_is_fenced():
+@pytest.mark.parametrize("setting", ["host-maintenance", "on-fail"])
+def test_resources_are_recovered_when_the_host_of_an_unmanaged_guest_is_fenced(setting):
     stage = guest_on_c()
-    change(stage, ON_FAIL.format("block"))
+    change(stage, SETTINGS[setting][0])
     stage.results["c", LAUNCHER, "monitor"] = (1, 50)
     stage.run(3000)
 
