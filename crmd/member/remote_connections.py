@@ -136,8 +136,11 @@ class Connections:
     # State for the join request
 
     def names(self) -> tuple[str, ...]:
-        """Return the remote nodes that this member is connected or connecting to."""
-        return tuple(self._held)
+        """Return the remote nodes that this member is connected or connecting to.
+
+        The DC waits for their reports. A connection that was handed over is omitted, because it can end silently.
+        """
+        return tuple(name for name, each in self._held.items() if not each.handed_over)
 
     def in_flight(self) -> tuple[Operation, ...]:
         """Return the connection operations that have no result yet."""

@@ -166,3 +166,21 @@ def test_a_cluster_that_starts_in_standby_fences_no_remote_node():
     stage.run(5000)
 
     assert (stage.told("fence.ordered"), stage.started("db"), stage.is_settled()) == ([], 0, True)
+
+
+@pytest.mark.parametrize("is_handed_over", [False, True])
+def test_the_dc_does_not_await_a_report_from_a_member_that_handed_the_connection_over(is_handed_over):
+    stage = cluster()
+    stage.power_cut("r1")
+    if is_handed_over:
+        constrain(stage, location("r1", "c", 100))
+        stage.run(100)
+    stage.install("a", "b", "c")
+    stage.run(100)
+    constrain(stage, location("r1", "c", 100))
+    stage.run(1000)
+    stage.boot("r1")
+
+    stage.run(30_000)
+
+    assert (stage.where("db"), stage.remotes["r1"].owner) == (["r1"], "c")

@@ -182,6 +182,8 @@ class Routes:
                 return [*ended, *self.found_in(node, container)]
             is_released = told is not None and told.news is ConnectionEnd.RELEASED
             return self.mark_down(node, fenced=False) if is_released and not self._may_still_run(node) else []
+        if operation.action == "migrate_to":
+            self.cancel_join(node, member)  # The member will not report the end of this link.
         return [] if told is None else self._connection_ended(member, node, told, result.exit_reason)
 
     def _connection_ended(self, member: str, node: str, told: ConnectionOutcome, reason: str) -> list[Request]:
