@@ -8,12 +8,13 @@ from crmd.dc.action_execution import Execution
 from crmd.member.reachability_probes import Pings
 from crmd.messages import ApplyCib, CleanupResource, Fence
 from crmd.peer_messages import RemoteState
+from heartbeat.messages import ClusterSettings
 from heartbeat.supervision.supervisor import HANG_MS
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
 from lab.simulator.nodes.remote_links import SimulatedLink
 from lab.simulator.scenario import GUEST, LAUNCHER, Scenario, connection, launcher, names, primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
+from lab.simulator.scripted_cluster import DEVICE, SETTINGS, Stage
 from lab.simulator.world import World
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from tests.simulation.earlier_members import earlier_members
@@ -42,8 +43,8 @@ def cib(remotes, *, fencing=True, live=False):
 </configuration><status/></cib>"""
 
 
-def running(remotes=REMOTES, **options):
-    stage = Stage(*MEMBERS, cib=cib(remotes, **options), remotes=remotes)
+def running(remotes=REMOTES, settings=SETTINGS, **options):
+    stage = Stage(*MEMBERS, cib=cib(remotes, **options), settings=settings, remotes=remotes)
     stage.boot(*MEMBERS, *remotes)
     stage.run(10)
     stage.install(*MEMBERS)
@@ -304,6 +305,19 @@ def test_an_owner_without_quorum_gives_the_majority_time_to_take_over():
     stage.run(40_000)
 
     assert stage.remotes["r1"].owner not in ("", owner)
+    assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
+
+
+def test_an_owner_without_quorum_also_waits_for_the_majoritys_stop_grace():
+    stage = running(fencing=False, settings=ClusterSettings(1000, stop_grace_ms=13_000))
+    owner = stage.remotes["r1"].owner
+    others = tuple(name for name in MEMBERS if name != owner)
+
+    stage.install(owner, lost=others)
+    stage.install(*others, lost=(owner,))
+    stage.run(40_000)
+
+    assert stage.remotes["r1"].owner in others
     assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
 
 

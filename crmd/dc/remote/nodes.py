@@ -176,7 +176,9 @@ class RemoteNodes:
         must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
         if must_stop != self._must_stop:
             self._must_stop = must_stop
-            self._takeover_deadline = now + takeover_ms(self._settings.deadtime_ms) if must_stop else None
+            # Without fencing, the quorate partition schedules nothing until stop-grace has expired.
+            grace_ms = 0 if self._cib.options().stonith_enabled else self._settings.stop_grace_ms
+            self._takeover_deadline = now + grace_ms + takeover_ms(self._settings.deadtime_ms) if must_stop else None
         if self._takeover_deadline is None:
             return graph
         remotes = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
