@@ -81,6 +81,8 @@ class Action(msgspec.Struct, array_like=True):
 
     The DC withholds the action until each of these nodes has joined or is known to be down.
     """
+    unprobed_hosts: tuple[str, ...] = ()
+    """For a start or promotion: the connecting remote nodes on which the resource may run but is never probed."""
 
 
 class Synapse(msgspec.Struct, array_like=True):

@@ -99,8 +99,9 @@ def _blocked_starts(
     """Return the starts and promotions of resources that may be active on the nodes in `restrictions`.
 
     Prerequisites are returned separately. These are resources, such as a VPN, that a connection is ordered after. A
-    node that waits for a prerequisite blocks only the prerequisites that have a history on it. The container of a guest
-    or bundle node is not a prerequisite, because connecting does not reveal whether it already runs elsewhere.
+    node that waits for a prerequisite blocks only the prerequisites that have a history on it, or that can start
+    there without a probe. The container of a guest or bundle node is not a prerequisite, because connecting does not
+    reveal whether it already runs elsewhere.
     """
     names = {action.id: action.resource.id for action in activations(graph, cluster_size) if action.resource}
     connects = _remote_connects(graph, restrictions)
@@ -110,14 +111,16 @@ def _blocked_starts(
     prerequisites = (names.keys() & needed) - {action.id for action in connects}
     waiting = connected_by(graph) - connected_by(_without(graph, set(prerequisites)))
 
-    def blocking_nodes(resource: str) -> set[str]:
+    def blocking_nodes(action: Action) -> set[str]:
+        resource, exempt = names[action.id], waiting.difference(action.unprobed_hosts)
         return {
             node
             for node, each in restrictions.items()
-            if resource in each.resources and (node not in waiting or resource in each.with_history)
+            if resource in each.resources and (node not in exempt or resource in each.with_history)
         }
 
-    return starts, {action: nodes for action in prerequisites if (nodes := blocking_nodes(names[action]))}
+    candidates = (action for action in _actions(graph) if action.id in prerequisites)
+    return starts, {action.id: nodes for action in candidates if (nodes := blocking_nodes(action))}
 
 
 def _blocked_migration_checks(graph: Graph, nodes: set[str], blocked: set[int]) -> tuple[set[int], _Awaited]:
