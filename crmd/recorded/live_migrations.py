@@ -167,6 +167,19 @@ def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
     return last is not None and bool(last.migrate_source) and _shows_stopped(last)
 
 
+def expected_arrivals(cib: Histories, target: str) -> list[str]:
+    """Return the resources whose live migration to a node was announced there, but has no recorded outcome."""
+
+    def is_open(history: Sequence[HistoryEntryView]) -> bool:
+        if any(each.operation == _ARRIVAL and _succeeded(each) for each in history):
+            return False
+        incoming = (each for each in history if each.migrate_source and each.operation != _DEPARTURE)
+        return may_arrive(history) or any(each.status == OperationStatus.PENDING for each in incoming)
+
+    migrated = {each.resource for each in cib.history(target) if each.migrate_source}
+    return sorted(resource for resource in migrated if is_open(cib.history(target, resource)))
+
+
 def without_finished_migrations(results: Sequence[Finished]) -> tuple[Finished, ...]:
     """Return an executor's results for one resource, oldest first, omitting live migrations that were followed by a
     stop.

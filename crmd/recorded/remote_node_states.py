@@ -120,10 +120,15 @@ def released(cib: CibView, name: str) -> list[Request]:
 
 
 def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
-    """Return the requests that record a remote node as down and delete its history and transient attributes."""
+    """Return the requests that record a remote node as down and delete its history and transient attributes.
+
+    If the node was not fenced, a resource can arrive by live migration after the node has stopped its resources. The
+    attribute `arrivals` lists the expected resources, because the history no longer shows them.
+    """
+    arrivals = "" if fenced else " ".join(live_migrations.expected_arrivals(cib, name))
     return [
         status.update_remote_state(
-            name, in_ccm="0", emptied="1", host="", node_fenced=str(cib.wall) if fenced else "0"
+            name, in_ccm="0", emptied="1", host="", node_fenced=str(cib.wall) if fenced else "0", arrivals=arrivals
         ),
         *live_migrations.lost_with(cib, name),
         status.delete_history(name),

@@ -338,19 +338,19 @@ def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migrat
 
 
 def wait_for_unfenced_targets(cluster: Cluster) -> None:
-    """Prevent the recovery of each resource that a lost member was expecting by live migration, without fencing.
+    """Prevent the recovery of each resource that a lost node was expecting by live migration, without fencing.
 
     The target's history still shows the migration after the source has stopped the resource or lost its history. A
     resource that runs elsewhere without a failure did not migrate, and stays managed.
     """
     for target in (node for node in cluster.nodes if _is_unfenced(cluster, node)):
-        for listing in cluster.listings.get(target.name_lower, ()):
-            for history in listing:
-                resource = cluster.by_id.get(history.id)
-                if resource is None or (resource.found.running_on and not resource.found.failed):
-                    continue
-                if _expects_arrival(history.entries):
-                    _wait_for_unfenced_target(cluster, resource, target)
+        histories = (history for listing in cluster.listings.get(target.name_lower, ()) for history in listing)
+        expected = [history.id for history in histories if _expects_arrival(history.entries)]
+        # When a remote node's lease expires, the DC replaces its history with this list.
+        for name in (*expected, *target.status_attributes.get("arrivals", "").split()):
+            resource = cluster.by_id.get(name)
+            if resource is not None and (resource.found.failed or not resource.found.running_on):
+                _wait_for_unfenced_target(cluster, resource, target)
 
 
 def _expects_arrival(entries: Entries) -> bool:
@@ -362,23 +362,25 @@ def _expects_arrival(entries: Entries) -> bool:
 
 
 def _is_unfenced(cluster: Cluster, node: Node) -> bool:
-    """Return whether a node is a lost member whose resources this partition would recover without fencing it."""
-    if cluster.options.fencing_enabled or not cluster.state.as_run or node.is_remote_kind:
+    """Return whether a node is lost, and this partition would recover its resources without fencing it."""
+    if not (cluster.state.as_run and (cluster.quorate or cluster.quorum_policy in ("ignore", "freeze"))):
         return False
-    return node.may_be_partitioned and (cluster.quorate or cluster.quorum_policy in ("ignore", "freeze"))
+    if node.is_remote_kind:
+        return node.is_lost_and_drained and node.status_attributes.get("node_fenced") == "0"
+    return node.may_be_partitioned and not cluster.options.fencing_enabled
 
 
 def _wait_for_unfenced_target(cluster: Cluster, resource: Resource, target: Node) -> None:
-    """Treat a resource as unmanaged, because it may have migrated live to the lost member `target`.
+    """Treat a resource as unmanaged, because it may have migrated live to the lost node `target`.
 
-    An isolated member stops its resources when it loses quorum, but the resource may have arrived after that stop.
-    Waiting for `stop-grace` therefore proves nothing.
+    An isolated node stops its resources when it loses quorum or its lease, but the resource may have arrived after that
+    stop. Waiting for `stop-grace` therefore proves nothing.
     """
     if resource.managed and not resource.is_connection:
         resource.managed = False
         cluster.note(
             f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there "
-            f"and fencing is disabled. If you are sure that {target.name} is powered off, run: "
+            f"and the node was not fenced. If you are sure that {target.name} is powered off, run: "
             f"stonith_admin --confirm={target.name}",
             topic=state_topic(resource.id),
         )

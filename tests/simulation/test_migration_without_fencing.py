@@ -13,6 +13,7 @@ from tests.simulation.test_remote_nodes import MEMBERS
 pytestmark = pytest.mark.simulation
 
 SOURCES = ["a", "r1"]
+LONGER_THAN_LEASE_MS = 19_000
 NOT_LIVE = b'<nvpair id="vm-live" value="false"/>'
 
 
@@ -168,3 +169,72 @@ def test_guest_that_arrives_from_an_unreachable_remote_node_is_not_started_twice
     stage.run(120_000)
 
     assert (stage.where("vm"), stage.violations) == (["b"], [])
+
+
+def lose_remote_target(source, migration_ms=LONGER_THAN_LEASE_MS, *, fencing=False):
+    """Return a cluster in which r2 became unreachable while the guest was migrating to it."""
+    stage = running_on(source, migration_ms, fencing=fencing)
+    stage.clients.prefer("vm", "r2")
+    stage.run_until(lambda: operations(stage))
+    stage.cut_links("r2", *MEMBERS)
+    return stage
+
+
+DISTURBANCES = {
+    "none": lambda _stage: None,
+    "refresh": lambda stage: stage.ask("a", CleanupResource(1, "vm", "", refresh=True)),
+    "dc-restart": lambda stage: stage.kill_controller("a"),
+    "ban": lambda stage: stage.clients.ban("vm", "r2"),
+}
+
+
+@pytest.mark.parametrize("disturbance", DISTURBANCES)
+@pytest.mark.parametrize("source", SOURCES)
+def test_guest_is_not_started_until_the_remote_target_returns(source, disturbance):
+    stage = lose_remote_target(source)
+    stage.run(LONGER_THAN_LEASE_MS + 500)
+    DISTURBANCES[disturbance](stage)
+
+    stage.run(60_000)
+    assert stage.told("remote.empty")
+    assert (stage.where("vm"), stage.started("vm")) == (["r2"], 0)
+
+    stage.network.heal()
+    stage.clients.prefer("vm", "b")
+    stage.run(120_000)
+    assert (stage.where("vm"), stage.violations) == (["b"], [])
+
+
+def test_confirming_that_the_remote_target_is_down_restarts_the_guest():
+    stage = lose_remote_target("a")
+    stage.run(60_000)
+    stage.power_cut("r2")
+    assert "stonith_admin --confirm=r2" in str(stage.state("a"))
+
+    stage.ask("a", ConfirmFenced(1, "r2"))
+    stage.run(10_000)
+
+    assert (len(stage.where("vm")), stage.violations) == (1, [])
+
+
+def test_guest_fails_over_if_the_remote_target_is_lost_after_the_migration():
+    stage = running_on("a", fencing=False)
+    stage.clients.prefer("vm", "r2")
+    stage.run_until(lambda: "stop a" in operations(stage))
+    stage.power_cut("r2")
+
+    stage.run(60_000)
+
+    assert len(stage.where("vm")) == 1
+
+
+@pytest.mark.parametrize("fencing", [False, True])
+@pytest.mark.parametrize("source", SOURCES)
+def test_refresh_does_not_start_a_guest_that_arrived_on_an_unreachable_remote_target(source, fencing):
+    stage = lose_remote_target(source, 3000, fencing=fencing)
+    stage.run(3500)
+
+    DISTURBANCES["refresh"](stage)
+    stage.run(60_000)
+
+    assert (stage.started("vm"), stage.violations) == (int(fencing), [])

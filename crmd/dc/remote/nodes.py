@@ -34,6 +34,7 @@ from crmd.dc.remote.states import (
 )
 from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.live_migrations import expected_arrivals
 from crmd.recorded.operation_history import may_run
 from crmd.recorded.remote_connection_results import CONNECTION
 from crmd.recorded.remote_node_states import state_of
@@ -253,7 +254,8 @@ class RemoteNodes:
     def _history(self, node: str) -> History:
         recorded = frozenset(entry.resource for entry in self._cib.history(node))
         active = frozenset(name for name in recorded if may_run(self._cib.history(node, name)))
-        return History(recorded, active, erased_resources(self._cib.document, node))
+        arriving = frozenset(expected_arrivals(self._cib, node))
+        return History(recorded, active, erased_resources(self._cib.document, node), arriving)
 
     def _failed_on_others(self, node: str) -> list[str]:
         """Return the members on which a remote node's connection resource last failed, except the one that

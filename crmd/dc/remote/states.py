@@ -200,6 +200,8 @@ class History(NamedTuple):
     """The resources whose last result does not prove that they are stopped."""
     erased: frozenset[str] = frozenset()
     """The resources that may be active, and have no results because their history was erased."""
+    arriving: frozenset[str] = frozenset()
+    """The resources that may have migrated live to the node since their last result."""
 
 
 class AllResources:
@@ -237,7 +239,7 @@ def restriction(state: State, facts: Facts, history: History) -> Restriction:
         return Restriction(blocked)
     resources = _possibly_active(state, facts, history)
     if isinstance(resources, frozenset) and facts.presence is Presence.UP:
-        resources |= history.erased
+        resources |= history.erased | history.arriving
     return Restriction(blocked, resources, history.recorded | history.erased | facts.session.in_flight)
 
 
