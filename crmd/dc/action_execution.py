@@ -735,4 +735,5 @@ def _needs_follow_up(transition: Transition) -> bool:
         or changes_connections(graph)
         or activates_in_container(graph)
         or probes_promotable(graph)
+        or any(action.resolves_migration for synapse in graph.synapses for action in synapse.actions)
     )

@@ -135,6 +135,8 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
             resource.found.migration_source = node
         if not journey.is_half_done:
             resource.settings.allow_migrate = False
+    else:
+        cluster.unprobed_targets.add((resource.id, target.name))
 
 
 def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:

@@ -71,6 +71,22 @@ def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
     )
 
 
+def with_resolving_probes(graph: Graph, cluster: Cluster) -> Graph:
+    """Return the transition graph with `Action.resolves_migration` set on the probes of migration targets.
+
+    While the target has no history, the resource counts as running on the source, although it has left. A probe that
+    finds nothing on the target has the expected result, so it would not cause the scheduler run that recovers it.
+    """
+
+    def marked(synapse: Synapse) -> Synapse:
+        (action,) = synapse.actions
+        if action.task_key.endswith("_monitor_0") and (_name(action), action.node_name) in cluster.unprobed_targets:
+            return replace(synapse, actions=(replace(action, resolves_migration=True),))
+        return synapse
+
+    return replace(graph, synapses=tuple(map(marked, graph.synapses))) if cluster.unprobed_targets else graph
+
+
 def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:
     """Return, for each migratable resource, a lost node that may be running it and cannot be fenced yet."""
     if not cluster.options.fencing_enabled:

@@ -446,6 +446,7 @@ class Cluster:
         "tickets",
         "topics",
         "unfencing",
+        "unprobed_targets",
         "usable",
     )
 
@@ -536,6 +537,8 @@ class Cluster:
         """The base IDs of the primitives whose state depends on whether the other node of a live migration is up."""
         self.outdated_probes: list[tuple[Resource, Node]] = []
         """Probes to repeat, because they ran while a lost node could still have migrated the resource to their node."""
+        self.unprobed_targets: set[tuple[str, str]] = set()
+        """The resource id and target node of each live migration whose outcome only a probe there can determine."""
         self.removed_instances: dict[str, Resource] = {}
         """Former globally unique instances of clones that are now anonymous. `by_id` holds the new instances."""
         self.removed_launched: list[tuple[Resource, str]] = []

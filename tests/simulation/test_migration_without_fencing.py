@@ -7,8 +7,10 @@ from crmd.messages import ApplyCib, CleanupResource, ConfirmFenced
 from lab.simulator.faults.remote_nodes import kill_both
 from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.nodes.hypervisor import ARRIVES, STAYS
+from tests.simulation.remote_stage import constrain
 from tests.simulation.test_remote_migration import operations, running_on
 from tests.simulation.test_remote_nodes import MEMBERS
+from tests.simulation.test_remote_prerequisites import ban
 
 pytestmark = pytest.mark.simulation
 
@@ -238,3 +240,25 @@ def test_refresh_does_not_start_a_guest_that_arrived_on_an_unreachable_remote_ta
     stage.run(60_000)
 
     assert (stage.started("vm"), stage.violations) == (int(fencing), [])
+
+
+@pytest.mark.parametrize(("source", "target"), [("a", "b"), ("a", "r2"), ("r1", "b"), ("r1", "r2")])
+def test_guest_is_restarted_when_the_target_returns_without_it(source, target):
+    stage = running_on(source, fencing=False)
+    if target in MEMBERS:  # A probe of a connection would cause another scheduler run.
+        constrain(stage, ban("r1", target), ban("r2", target))
+        stage.run(1000)
+    stage.clients.prefer("vm", target)
+    stage.run_until(lambda: stage.where("vm") == [target])
+    crash = stage.crash_and_view if target in MEMBERS else stage.power_cut
+    crash(target)
+    stage.clients.ban("vm", target)
+    stage.run(60_000)
+    assert stage.where("vm") == []
+
+    stage.boot(target)
+    stage.run(10)
+    heal(stage)
+    stage.run(40_000)
+
+    assert (stage.where("vm"), stage.violations) == ([source], [])
