@@ -143,10 +143,12 @@ def _connect_first(graph: Graph, awaited: _Awaited, blocked: set[int]) -> Graph:
     """Return the graph with no remote node's connection waiting for a start or probe that waits for that node.
 
     The two would otherwise wait forever. If the node is unreachable without the withheld start, it is recovered like
-    any lost node. A connection that depends on an action in `blocked` still waits.
+    any lost node. A connection that depends on an action in `blocked`, or on an unrunnable action, still waits.
     """
     if not awaited:
         return graph
+    unrunnable = {each for synapse in graph.synapses for each in synapse.inputs} - {each.id for each in _actions(graph)}
+    blocked = blocked | unrunnable
     connects = _remote_connects(_without(graph, set(blocked)), set().union(*awaited.values()))
     needed = _with_inputs(graph, connects)
     nodes = {node for action in needed for node in awaited.get(action, ())}

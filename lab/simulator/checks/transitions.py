@@ -74,6 +74,8 @@ class TransitionWatch(Watch):
             self.fail(Invariant.GRAPH_ORDER, f"{what} in transition {transition}, which was aborted")
         if (transition, identity) in self._skipped:
             self.fail(Invariant.GRAPH_ORDER, f"{what} after a connection that depends on it")
+        if any(each not in self._synapses[transition] for each in synapse.inputs):
+            self.fail(Invariant.GRAPH_ORDER, f"{what}, which depends on an unrunnable action")
         self._requested.add((transition, identity))
         for needed in _operations_before(synapse, self._synapses[transition]):
             if (transition, needed.id) not in self._requested and _may_skip(action, needed):

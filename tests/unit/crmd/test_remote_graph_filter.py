@@ -73,6 +73,12 @@ def test_a_connection_that_skips_its_prerequisite_still_waits_for_the_fencing():
     assert {each.id: each.inputs for each in allowed.synapses} == {0: (), 2: (0,)}
 
 
+def test_a_connection_does_not_skip_an_unrunnable_action():
+    not_in_graph = 9
+    whole = graph(("monitor vm n2 r1",), ("stop r1 n1", 0, not_in_graph), ("start r1 n1", 1))
+    assert left(whole, Block.MIGRATION_CHECKS) == []
+
+
 def test_resources_that_other_connections_need_are_not_started():
     whole = graph(("start box n1",), ("start box-0 n1", 0), ("start vpn n1",), ("start r2 n1", 2), ("start r1 n2",))
     assert left(whole, Block.STARTS, nodes=("r1", "box-0")) == ["start r1 n2"]
