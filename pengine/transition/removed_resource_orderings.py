@@ -91,14 +91,18 @@ def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, no
     """Return whether `resource` appears to manage the same service as `removed`, a resource that is no longer
     configured.
 
-    This is assumed if both have the same name, or if `resource` has the parameters with which `removed` ran.
+    This is assumed if both have the same name, or if `resource` has the parameters with which `removed` ran. It is also
+    assumed if those parameters are unknown. A stop does not show them, because a removed resource has no parameters.
     """
     if resource.base_id == base_name(removed.id):
         return True
-    history = cluster.history(removed.id, node.name_lower)
-    if history is None or not parameters_on(cluster, resource, node):
+    if not parameters_on(cluster, resource, node):
         return False
-    return any(compare_digests(cluster, resource, entry, node) == MATCH for entry in history.entries)
+    history = cluster.history(removed.id, node.name_lower)
+    entries = () if history is None else history.entries
+    if all(entry.task == "stop" for entry in entries):
+        return True
+    return any(compare_digests(cluster, resource, entry, node) == MATCH for entry in entries)
 
 
 def prerequisites(actions: list[Action]) -> set[int]:

@@ -432,6 +432,16 @@ def test_a_removed_resource_that_cannot_stop_blocks_only_its_replacement():
     assert site.active() == ["db", "unrelated"]
 
 
+def test_an_unmonitored_resource_that_cannot_stop_blocks_its_replacement():
+    site = Site(f'<primitive id="db" class="ocf" provider="heartbeat" type="Dummy">{PLACE}</primitive>', fencing=False)
+    site.results[site.where("db")[0], "db", "stop"] = (1, 50)
+
+    site.replace("resources", primitive("renamed", PLACE))
+    site.run(5000)
+
+    assert site.active() == ["db"]
+
+
 def test_renaming_a_running_bundle_needs_force():
     copy = Site(bundle()).working_copy()
 
