@@ -53,7 +53,7 @@ class _Cleanup:
     resource: str
     request: CleanupResource
     for_good: bool
-    """Whether the resource is no longer configured, so that the cluster stops tracking it even if it is active."""
+    """Whether the cluster stops tracking this deleted resource, even if it is active."""
 
 
 @dataclass(slots=True)
@@ -66,7 +66,7 @@ class _CleanupExceptions:
     may_run: list[str] = field(default_factory=list)
     """Deleted resources that were cleaned up but may still be running, as `RESOURCE on NODE`."""
     kept: list[str] = field(default_factory=list)
-    """Deleted resources that were skipped because they are active and the cluster still has to stop them."""
+    """Deleted resources that may be active, and that the cluster still has to stop."""
     awaited: list[str] = field(default_factory=list)
     """Resources that were skipped because they may be migrating to the node, where a probe would be premature."""
 
@@ -181,22 +181,25 @@ class DcClients:
             if request.node and node != request.node:
                 continue
             for resource in self._resources_on(node, request, configured):
-                if base_name(resource) not in configured:
+                for_good = base_name(resource) not in configured
+                if for_good:
                     gone = self._gone.setdefault((origin, number), _CleanupExceptions())
                     is_active = runs(self._cib.history(node, resource)) or resource in self._erased(node)
                     if is_active and (not request.resource or self._stops_removed(node)):
                         gone.kept.append(f"{resource} on {node}")
                         continue
-                    self._note_gone(gone, node, resource)
+                    if not request.resource and may_run(self._cib.history(node, resource)):
+                        for_good = False  # Only the failure is cleared, so the scheduler retries the stop.
+                        gone.kept.append(f"{resource} on {node}")
+                    else:
+                        self._note_gone(gone, node, resource)
                 elif self._is_awaited(node, resource):
                     self._gone.setdefault((origin, number), _CleanupExceptions()).awaited.append(
                         f"{resource} on {node}"
                     )
                     continue
                 found += 1
-                self._start_cleanup(
-                    _Cleanup(origin, number, node, resource, request, base_name(resource) not in configured)
-                )
+                self._start_cleanup(_Cleanup(origin, number, node, resource, request, for_good))
         if not found:
             text = f"nothing to clean up for {request.resource or 'any resource'}"
             gone = self._gone.pop((origin, number), _CleanupExceptions())

@@ -442,6 +442,22 @@ def test_an_unmonitored_resource_that_cannot_stop_blocks_its_replacement():
     assert site.active() == ["db"]
 
 
+def test_a_full_cleanup_starts_the_replacement_only_after_a_successful_stop():
+    site = Site(primitive("db", PLACE), fencing=False)
+    site.results[site.where("db")[0], "db", "stop"] = (1, 50)
+    site.replace("resources", primitive("renamed", PLACE))
+    site.run(5000)
+
+    site.ask("a", CleanupResource(1))
+    site.run(5000)
+    assert site.active() == ["db"]
+
+    site.results.clear()
+    site.ask("a", CleanupResource(2))
+    site.run(5000)
+    assert site.active() == ["renamed"]
+
+
 def test_renaming_a_running_bundle_needs_force():
     copy = Site(bundle()).working_copy()
 

@@ -55,11 +55,18 @@ def test_cleanup_of_a_deleted_resource_reports_where_it_may_still_run() -> None:
     assert 'id="kept"' in document(cluster)
 
 
-def test_full_cleanup_names_the_orphans_that_it_clears() -> None:
-    text = forgotten(with_a_resource_that_can_not_be_stopped(), CleanupResource(5))
-    assert text.startswith(
-        "everything was cleaned up and will be probed again; cleared the state of old, which is no longer configured"
-    )
+@pytest.mark.parametrize("refresh", [False, True])
+def test_full_cleanup_retries_the_failed_stop_of_an_orphan(refresh) -> None:
+    cluster = with_a_resource_that_can_not_be_stopped()
+    (node,) = cluster.where("old")
+    text = forgotten(cluster, CleanupResource(5, refresh=refresh))
+    assert text.endswith(f"will be stopped as soon as possible: old on {node}")
+    assert "old_last_failure_0" in document(cluster)
+
+    cluster.results.clear()
+    forgotten(cluster, CleanupResource(6, refresh=refresh))
+
+    assert cluster.where("old") == []
 
 
 def test_full_cleanup_keeps_active_orphans_that_will_be_stopped() -> None:
