@@ -103,6 +103,26 @@ def test_maintenance_mode_defers_recovery_and_stopping_orphans(
     assert "four" not in cluster.lab["node1"].run(["crm_mon", "-1r"]).stdout
 
 
+@pytest.mark.long(
+    seconds=15, watches=("crmd/dc/client_requests.py", "pengine/transition/removed_resource_orderings.py")
+)
+def test_a_renamed_resource_starts_only_after_a_cleanup_has_stopped_the_old_one(make_cluster: ClusterMaker) -> None:
+    cluster = make_cluster(1, fencing=False)
+    crm(cluster, "-w", "configure", "primitive", "old", "ocf:lab:Logged", f"lab={cluster.lab.directory}")
+    fault = cluster.lab.directory / "faults/old.stop"
+    fault.write_text("1\n")
+
+    def active_after(*command: str) -> list[str]:
+        crm(cluster, *command)
+        cluster.lab["node1"].run(["crm_resource", "--wait"])
+        return [name for name in ("old", "new") if is_active(cluster, "node1", name)]
+
+    assert active_after("-F", "configure", "rename", "old", "new") == ["old"]
+    assert active_after("resource", "cleanup") == ["old"]
+    fault.unlink()
+    assert active_after("resource", "cleanup") == ["new"]
+
+
 def test_a_failed_start_is_explained_in_the_status_and_in_the_log_of_its_node(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     (cluster.lab.directory / "faults").mkdir(exist_ok=True)
