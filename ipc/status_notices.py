@@ -24,3 +24,8 @@ OTHER = Topic()
 def state_topic(name: str) -> Topic:
     """Return the topic that identifies a status notice about the state of the named node or resource."""
     return Topic("state", (name,))
+
+
+def migration_target_topic(resource: str) -> Topic:
+    """Return the topic of the notice that a resource is unmanaged until the target of its live migration rejoins."""
+    return Topic("migration-target", (resource,))

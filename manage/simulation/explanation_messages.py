@@ -203,6 +203,12 @@ _CAUSES = {
         "When the work is finished, end the maintenance [crm resource maintenance|{subject}|off]",
     ),
     "is-managed": ("is-managed is false", "Let the cluster manage it [crm resource manage|{subject}]"),
+    "target-lost": (
+        "{subject} may have migrated to {node}, which is lost and was not fenced",
+        "If {node} cannot rejoin, make sure that it is powered off, then declare it down "
+        "[stonith_admin --confirm|{node}]",
+    ),
+    "target-pending": ("{subject} may have migrated to {node}, which is waiting to rejoin the cluster", ""),
     "not-managed": ("{subject} is not managed", "Let the cluster manage it [crm resource manage|{subject}]"),
     "no-fence-device": (
         "fencing is enabled and no fence device is configured",
@@ -267,8 +273,10 @@ _STILL_ACTIVE_RISK = (
     "If the agent reports the resource as stopped while it is still active, the resource runs twice and "
     "can corrupt data."
 )
+_CONFIRM_RISK = "If {node} is declared down while it is running, its resources run twice and can corrupt data."
 _RISKS = {
-    "unclean": "If {node} is declared down while it is running, its resources run twice and can corrupt data.",
+    "unclean": _CONFIRM_RISK,
+    "target-lost": _CONFIRM_RISK,
     "ticket": _TICKET_RISK,
     "ticket-frozen": _TICKET_RISK,
     "promotion-ticket": _TICKET_RISK,

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
+from ipc.status_notices import migration_target_topic
 from manage.common.suggested_fix import advise
 from manage.status.config_change_summary import label_for_enabling
 from manage.status.health_finding import REMEMBERED_S, RISK, WRONG, Finding
@@ -52,6 +53,7 @@ def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iter
     reported = {name for each in idle for name in each.names}
     yield from _without_failover_node(status, reported)
     unmanaged: dict[str, Finding] = {}
+    topics = set(status.topics.values())
     for resource in status.resources:
         if resource.disabled or resource.kind in ("clone", "bundle"):
             continue
@@ -69,6 +71,8 @@ def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iter
                     resources=(name,),
                     facts={"nodes": nodes},
                 )
+            elif migration_target_topic(name) in topics:
+                continue  # The notice has the remedy. Setting is-managed would have no effect.
             elif nodes and not primitive.managed and not _inherits_maintenance(primitive, status):
                 is_whole = resource.maintenance if primitive.maintenance else not resource.managed
                 unmanaged[resource.id if is_whole else name] = _unmanaged(resource if is_whole else primitive)

@@ -87,4 +87,4 @@ def _times(count: int) -> str:
 
 
 def _is_about(topic: Topic, name: str) -> bool:
-    return topic.code in ("state", "configuration") and name in topic.subjects
+    return topic.code in ("state", "configuration", "migration-target") and name in topic.subjects

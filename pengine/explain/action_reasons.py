@@ -16,7 +16,7 @@ from pengine.constants import (
     RUNNABLE,
     STOPPED,
 )
-from pengine.explain.ban_reasons import is_fenced, node_state, unmanaged_ancestor
+from pengine.explain.ban_reasons import awaited_target, is_fenced, node_state, unmanaged_ancestor
 from pengine.explain.explanation_types import ActionView, ActionWait, Reason
 from pengine.placement.colocations import with_this_colocations
 from pengine.transition.effective_action_flags import BEGUN_BY
@@ -174,7 +174,7 @@ def _root_cause(cluster: Cluster, action: Action) -> Reason:
     if resource is not None and resource.found.blocked:
         return Reason("blocked", resource.base_id)
     if resource is not None and not resource.managed:
-        return Reason("not-managed", unmanaged_ancestor(resource))
+        return awaited_target(cluster, resource) or Reason("not-managed", unmanaged_ancestor(resource))
     if action.node is None:
         return Reason("no-node", resource.id if resource is not None else action.key)
     state = node_state(cluster, action.node)

@@ -31,6 +31,14 @@ def unmanaged_ancestor(resource: Resource) -> str:
     return resource.base_id
 
 
+def awaited_target(cluster: Cluster, resource: Resource) -> Reason | None:
+    """Return the reason if a resource is unmanaged only until the target of its live migration rejoins."""
+    target = cluster.awaited_targets.get(resource.id)
+    if target is None:
+        return None
+    return Reason("target-pending" if target.pending else "target-lost", resource.base_id, node=target.name)
+
+
 def effective_contributions(rows: list[Contribution]) -> list[Contribution]:
     """Return the recorded changes to a resource's node scores, omitting those that the scheduler later rolled back."""
     kept: list[Contribution] = []

@@ -24,6 +24,7 @@ from pengine.constants import (
 from pengine.explain.action_reasons import action_views, why_unrunnable
 from pengine.explain.ban_reasons import (
     STRUCTURAL,
+    awaited_target,
     effective_contributions,
     freezing_ticket_constraint,
     is_blocked_multiply_active,
@@ -175,6 +176,8 @@ class _Explainer:
     def _why_not_chosen(self, resource: Resource, chosen: NodeScore, other: NodeScore) -> Reason:
         """Return why the chosen node was preferred to another eligible node."""
         best, mine = chosen.score or 0, other.score or 0
+        if awaited := awaited_target(self._cluster, resource):
+            return awaited
         if not resource.managed:
             return Reason("stays-unmanaged", chosen.node, "", unmanaged_ancestor(resource), other.node)
         if mine < best:
@@ -353,7 +356,7 @@ class _Explainer:
             return [Reason("resource-maintenance", resource.base_id)]
         if options.fencing_enabled and not cluster.fence_device_exists:
             return [Reason("no-fence-device")]
-        return [Reason("is-managed", unmanaged_ancestor(resource))]
+        return [awaited_target(cluster, resource) or Reason("is-managed", unmanaged_ancestor(resource))]
 
     def _why_stopped(self, resource: Resource, views: list[NodeScore]) -> list[Reason]:
         cluster = self._cluster

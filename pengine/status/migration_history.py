@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ipc.status_notices import state_topic
+from ipc.status_notices import migration_target_topic
 from pengine.constants import STARTED, STOPPED
 from pengine.document.cluster_state import HistoryEntry
 from pengine.status.operation_history_order import compare_entries, compare_transitions, is_self_initiated, sort_entries
@@ -333,9 +333,10 @@ def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Migrat
     target = journey.target
     if cluster.state.as_run and target is not None and target.pending and not journey.resolved and resource.managed:
         resource.managed = False
+        cluster.awaited_targets[resource.id] = target
         cluster.note(
             f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there",
-            topic=state_topic(resource.id),
+            topic=migration_target_topic(resource.id),
         )
 
 
@@ -380,11 +381,12 @@ def _wait_for_unfenced_target(cluster: Cluster, resource: Resource, target: Node
     """
     if resource.managed and not resource.is_connection:
         resource.managed = False
+        cluster.awaited_targets[resource.id] = target
         cluster.note(
             f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there "
             f"and the node was not fenced. If you are sure that {target.name} is powered off, run: "
             f"stonith_admin --confirm={target.name}",
-            topic=state_topic(resource.id),
+            topic=migration_target_topic(resource.id),
         )
 
 

@@ -391,6 +391,7 @@ class Cluster:
         "actions",
         "actions_by_key",
         "asked_for_load",
+        "awaited_targets",
         "by_history",
         "by_id",
         "clear_failcounts",
@@ -537,6 +538,8 @@ class Cluster:
         """The base IDs of the primitives whose state depends on whether the other node of a live migration is up."""
         self.outdated_probes: list[tuple[Resource, Node]] = []
         """Probes to repeat, because they ran while a lost node could still have migrated the resource to their node."""
+        self.awaited_targets: dict[str, Node] = {}
+        """By resource id, the absent node to which the resource may have migrated. Such a resource is unmanaged."""
         self.unprobed_targets: set[tuple[str, str]] = set()
         """The resource id and target node of each live migration whose outcome only a probe there can determine."""
         self.removed_instances: dict[str, Resource] = {}

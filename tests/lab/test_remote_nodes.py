@@ -11,6 +11,7 @@ from lab.namespaces.lab import Lab, available
 from lab.namespaces.remote_nodes import add_machine
 from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import TestCluster, ha_cf
+from tests.lab.test_live_migration import AGENT, Hosts
 from tests.run import ROOT
 
 pytestmark = pytest.mark.lab
@@ -145,6 +146,35 @@ def test_the_manuals_vpn_fails_over_without_disturbing_the_remote_node(make_site
 
     site.placed(web="db7", db7=("node1", "node2"), vpn=("node1", "node2"))
     assert ([line for line in site.story() if "node3" not in line], site.fenced()) == (["db7 start"], ["node3"])
+
+
+@pytest.mark.long(seconds=70, watches=("pengine/status/migration_history.py", "crmd/recorded/remote_node_states.py"))
+def test_without_fencing_a_guest_waits_until_its_lost_target_is_confirmed_down(make_site, tmp_path):
+    site = make_site(fencing=False)
+    (tmp_path / "Guest").write_text(AGENT)
+    site.lab.install_script(tmp_path / "Guest", "/usr/lib/ocf/resource.d/lab/Guest")
+    hosts = Hosts(site.lab)
+    hosts.configure(
+        f"primitive guest ocf:lab:Guest params room={hosts.room} meta allow-migrate=true\nlocation l guest 9: node1"
+    )
+    assert hosts.where() == "node1"
+    (hosts.room / "hold").touch()
+    hosts.move("db7")
+    site.lab.wait_for("the migration begins", lambda: "migrate_to node1" in hosts.journal())
+
+    site.lab.power_cut("db7")
+    (hosts.room / "hold").unlink()
+
+    site.lab.wait_for("the lease expires", lambda: site.story()[-1] != "db7 power-off", 2 * WAIT_S)
+    site.placed(web=("node1", "node2"))
+    for command in ("crm explain guest", "crm cluster health || true", "crm_resource --why -r guest"):
+        advice = site.here(command)
+        assert "stonith_admin --confirm" in advice
+        assert "crm resource manage" not in advice
+    assert hosts.journal() == ["start node1", "migrate_to node1"]
+    (hosts.room / "on-db7").unlink()
+    hosts.run("stonith_admin --confirm=db7")
+    site.lab.wait_for("the guest is restarted", (hosts.room / "on-node1").exists)
 
 
 def test_remote_node_leaves_cleanly_and_rejoins(make_site):
