@@ -135,7 +135,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
             resource.found.migration_source = node
         if not journey.is_half_done:
             resource.settings.allow_migrate = False
-    else:
+    elif not resource.is_connection:  # The DC reschedules after every probe of a connection.
         cluster.unprobed_targets.add((resource.id, target.name))
 
 
