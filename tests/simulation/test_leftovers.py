@@ -1,9 +1,10 @@
-"""A node can shut down cleanly after a resource was deleted during a failed stop and then cleaned up."""
+"""A node can shut down cleanly after a resource was deleted during a failed stop and then cleaned up by name."""
 
 from dataclasses import replace
 
 import pytest
 
+from crmd.messages import CleanupResource
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.scenario import FIRST_WITH_MISBEHAVIOUR, MOVABLE, make
@@ -29,7 +30,7 @@ def has_left(seed: int) -> bool:
     cluster.clients.delete_movable()
     world.run(world.now + STEP_MS)
     assert MOVABLE in node.resources.active
-    cluster.clients.cleanup()
+    cluster.clients.ask(lambda number: CleanupResource(number, MOVABLE))
     world.run(world.now + STEP_MS)
     node.stop_messaging()
     world.run(world.now + LEAVES_MS)
