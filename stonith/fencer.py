@@ -726,18 +726,7 @@ class Fencer:
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
         self._out += [CancelTimer(timer) for timer in (job.delay_timer, job.forward_timer, job.reset_timer)]
-        ended = [
-            self._history.end(key, ok=ok, by=by, device=device, reason=reason, life=job.life, now=self._wall())
-            for key in job.keys
-        ]
-        # A local request that joined another member's request shares that request's record.
-        if job.local and (not any(ended) or self._history.has(job.record.key)):
-            self._history.publish(
-                replace(
-                    job.record, state=FencingState.ended(well=ok), executed_by=by, device=device,
-                    completed_at=self._wall(), reason=reason, life=job.life if ok else 0,
-                )
-            )  # fmt: skip
+        self._record_result(job, ok=ok, device=device, by=by, reason=reason)
         level: NoteLevel = "notice" if ok or needless else "error"
         what = f"{job.target} was fenced" if ok else f"{job.target} could not be fenced: {reason}"
         if needless:
@@ -750,6 +739,27 @@ class Fencer:
             self._out.append(FencingDone(0, job.target, job.action, True, device, by, "", job.life))
         if ok:
             self._satisfy(job, device, by)
+
+    def _record_result(self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str) -> None:
+        """Complete the history records of a job.
+
+        Every success is recorded, because a target that survived its fencing reboots when it receives the record.
+        """
+        wall = self._wall()
+        stored = [
+            self._history.end(key, ok=ok, by=by, device=device, reason=reason, life=job.life, now=wall)
+            for key in job.keys
+        ]
+        record = replace(
+            job.record, state=FencingState.ended(well=ok), executed_by=by, device=device, completed_at=wall,
+            reason=reason, life=job.life if ok else 0,
+        )  # fmt: skip
+        # A local request that joined another member's request shares that request's record.
+        if job.local and (not any(stored) or self._history.has(record.key)):
+            stored.append(self._history.publish(record))
+        if ok and not any(stored) and not self._history.has_success(record):
+            self._last_job += 1
+            self._history.publish(replace(record, key=self._key(self._last_job)))
 
     def _satisfy(self, done: FencingJob, device: str, by: str) -> None:
         """After a successful fencing, also complete the queued fencing jobs that it has made unnecessary.

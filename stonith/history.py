@@ -16,8 +16,8 @@ MAX_CLEANED = 2 * MAX_RECORDS
 class FencingHistory:
     """This node's copy of the cluster's fencing history, with one record per fencing operation.
 
-    A completed record never changes. A deleted record stays deleted, even if a node that rejoins or runs an older
-    version still has it.
+    A completed record changes only from failed to successful; see `_supersedes`. A deleted record stays deleted, even
+    if a node that rejoins or runs an older version still has it.
     """
 
     def __init__(self, node: str, out: list[FencerEffect]) -> None:
@@ -38,10 +38,12 @@ class FencingHistory:
         """Return all records, sorted by request time."""
         return tuple(sorted(self._records.values(), key=lambda record: (record.asked_at, record.key)))
 
-    def publish(self, record: FenceRecord) -> None:
-        """Store a locally created or updated record, and send it to the other members."""
-        if self._put(record) and len(self._members) > 1:
+    def publish(self, record: FenceRecord) -> bool:
+        """Store a locally created or updated record and send it to the other members. Return whether it was stored."""
+        stored = self._put(record)
+        if stored and len(self._members) > 1:
             self._out.append(SendFencer((), ShareRecords((record,), fresh=True)))
+        return stored
 
     def merge(self, said: ShareRecords, going_on: set[str], now: WallSeconds) -> None:
         """Merge fencing records from another member into the history.
@@ -64,19 +66,24 @@ class FencingHistory:
         """Whether there is a record of this key."""
         return key in self._records
 
+    def has_success(self, like: FenceRecord) -> bool:
+        """Return whether the same action is recorded as successful for the same generation of the same target."""
+        return any(
+            each.state.succeeded and (each.target, each.action, each.life) == (like.target, like.action, like.life)
+            for each in self._records.values()
+        )
+
     def end(self, key: str, *, ok: bool, by: str, device: str, reason: str, life: int, now: WallSeconds) -> bool:
-        """Record the result of a fencing that this node performed for another member. Return whether the record is now
-        complete.
+        """Record the result of a fencing that this node performed for another member. Return whether it was stored.
 
         After a failure, the record stays pending while the requesting node is still a member, because that node may ask
         others to try.
         """
         record = self._records.get(key)
-        if record is None or record.state.is_over or (not ok and record.origin in self._members):
+        if record is None or (not ok and record.origin in self._members):
             return False
         done = replace(record, executed_by=by, device=device, completed_at=now, reason=reason)
-        self.publish(replace(done, state=FencingState.ended(well=ok), life=life if ok else 0))
-        return True
+        return self.publish(replace(done, state=FencingState.ended(well=ok), life=life if ok else 0))
 
     def lose(self, member: str, now: WallSeconds) -> None:
         """Mark the pending fencing operations that involve a departed member as failed.
@@ -136,7 +143,7 @@ class FencingHistory:
         if record.key in self._cleaned:
             return False
         known = self._records.get(record.key)
-        if known == record or (known is not None and known.state.is_over):
+        if known is not None and not _supersedes(record, known):
             return False
         self._records[record.key] = record
         while len(self._records) > MAX_RECORDS:
@@ -155,3 +162,14 @@ class FencingHistory:
         if over and record.life and record.life == self._incarnation:
             by = "an administrator" if record.device == MANUAL else f"{record.device} on {record.executed_by}"
             self._out.append(FencedAlive(f"{by} reported this node as fenced, but it is still running"))
+
+
+def _supersedes(record: FenceRecord, known: FenceRecord) -> bool:
+    """Return whether a record replaces the known record of the same operation.
+
+    A success replaces a failure. A node records a failure when it loses contact with the operation, but the operation
+    may continue on another node.
+    """
+    if not known.state.is_over:
+        return record != known
+    return record.state.succeeded and not known.state.succeeded

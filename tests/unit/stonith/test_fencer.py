@@ -1,6 +1,7 @@
 """The fencer's device order, retries, delays and delegation. Success always requires confirmation."""
 
 import pytest
+from msgspec.structs import replace
 
 from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import SetTimer, TimerFired
@@ -10,9 +11,11 @@ from stonith.events import (
     DevicesChanged,
     ExecutorLost,
     FenceConfirmed,
+    FencedAlive,
     FenceRequested,
     FencerMembers,
     FencingDone,
+    HistoryCleaned,
     KillAgent,
     PeerSaid,
     SendFencer,
@@ -409,6 +412,42 @@ def test_request_from_the_previous_local_controller_is_closed() -> None:
     bench.give(PeerSaid("n3", ShareRecords((record("n1"),))))
     (it,) = bench.fencer.records()
     assert (it.state, it.reason) == ("failed", "the controller that requested fencing was restarted")
+
+
+@pytest.mark.parametrize("cleaned", [False, True])
+@pytest.mark.parametrize("forwarded", [False, True])
+def test_success_is_shared_after_another_member_recorded_a_failure(forwarded, cleaned) -> None:
+    bench = Bench()
+    bench.configure(static("ipmi"))
+    if forwarded:
+        bench.give(PeerSaid("n3", ShareRecords((record("n3"),))))
+        bench.give(PeerSaid("n3", ForwardRequest("k", "n2", "off", 60_000, "crmd")))
+    else:
+        bench.ask()
+    run = bench.run().run
+    (pending,) = bench.fencer.records()
+    failure = PeerSaid("n3", ShareRecords((replace(pending, state=FencingState.FAILED),)))
+    bench.give(failure)
+    if cleaned:
+        bench.give(HistoryCleaned(""))
+
+    bench.give(AgentRan(run, 0, "", "", WALL))
+
+    assert SendFencer((), ShareRecords(bench.fencer.records(), fresh=True)) in bench.out
+    bench.give(failure)
+    assert [each.state for each in bench.fencer.records()] == ["success"]
+
+
+def test_a_target_that_recorded_its_fencing_as_failed_still_learns_of_the_success() -> None:
+    bench = Bench()
+    bench.configure()
+    bench.give(FencerMembers(("n1", "n2", "n3"), (("n1", 4),)))
+    own = replace(record("n3"), target="n1")
+    bench.give(PeerSaid("n3", ShareRecords((replace(own, state=FencingState.FAILED),))))
+
+    bench.give(PeerSaid("n2", ShareRecords((replace(own, state=FencingState.SUCCESS, life=4),))))
+
+    assert any(isinstance(effect, FencedAlive) for effect in bench.out)
 
 
 def test_serial_fencing_takes_one_target_after_the_other() -> None:
