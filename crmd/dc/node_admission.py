@@ -85,6 +85,8 @@ class Admission:
         asked = self._held.get(name, 0)
         if not asked or number > asked or self._resets.under_way(name):
             return ""
+        if name in self._resets.fenced_nodes():
+            return ""  # The member survived its fencing, and is about to be recorded as down.
         del self._held[name]
         return name
 

@@ -3,7 +3,7 @@
 from cib.configuration import node_id
 from cib.typed_views.status_view import node_states, resource_history
 from crmd.messages import UpdateAttribute
-from crmd.peer_messages import NO_TERM, ForwardAnswer, JoinRequest, Offer, Order, Term, decode, encode
+from crmd.peer_messages import NO_TERM, ForwardAnswer, JoinRequest, OfFencer, Offer, Order, Term, decode, encode
 from heartbeat.messages import Transmit
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, running_cluster, three
@@ -108,6 +108,27 @@ def test_nothing_restarts_while_a_returned_node_with_resources_awaits_its_reset(
     assert cluster.where("a") == []
 
     cluster.run(20_000)
+    everything_runs_once(cluster)
+
+
+def test_a_held_member_that_survives_its_fencing_gets_no_actions(monkeypatch):
+    cluster = three(stonith=True)
+    cluster.fence_ms = 3000
+    monkeypatch.setattr(cluster.power, "_switch", lambda *_: True)  # The device succeeds, but the node keeps running.
+    intercept(cluster, OfFencer, deliver=False)
+    standby(cluster, "n3")
+    cluster.run(1000)
+    cluster.install("n1", "n2", lost=("n3",))
+    cluster.run(500)
+    cluster.install(*cluster.names)
+    cluster.run(500)
+    cluster.ask("n1", UpdateAttribute(1, "n3", "standby", "off", "forever"))
+    assert cluster.told("join.held")
+
+    cluster.run(5000)
+
+    assert cluster.fence_log
+    assert [name for name in ("a", "b") if "n3" in cluster.where(name)] == []
     everything_runs_once(cluster)
 
 
