@@ -172,27 +172,38 @@ def test_difference_without_a_newer_feature_is_not_excused(tmp_path: Path) -> No
 
 
 BUNDLE_SEEDS = {
-    192359860: "",  # the order of independent steps
-    192360301: "",  # a container that is active on two nodes
-    192360412: "a container that is assigned again",
-    192362710: "an order of replicas",
+    "the order of independent steps": 192359860,
+    "a container that is active on two nodes": 192360301,
+    "a container that is assigned again": 192360412,
+    "an order of replicas": 192362710,
 }
-"""Seeds of CIBs with a bundle, and the version rule that applies. The name is empty if `forgive` applies."""
+MOVED_BUNDLE = """
+option stonith-enabled=false
+node n1
+node n2
+node n3
+xml resources <bundle id="b"><podman image="i" replicas="3"/><network control-port="3122"/>\
+<primitive id="p" class="ocf" provider="heartbeat" type="Dummy"/></bundle>
+xml constraints <rsc_location id="prefer" rsc="b" node="n1" score="INFINITY"/>
+history n2 b-podman-0 start 0 agent=ocf:heartbeat:podman
+history n3 b-podman-1 start 0 agent=ocf:heartbeat:podman
+history n1 b-podman-2 start 0 agent=ocf:heartbeat:podman
+"""
+"""Two containers are assigned again, and three instances start in order."""
 
 
 @needs_peer
-@pytest.mark.parametrize(("seed", "rule"), BUNDLE_SEEDS.items())
-def test_known_bundle_difference_does_not_hide_a_defect(seed: int, rule: str, tmp_path: Path) -> None:
-    document = generate(seed)
+@pytest.mark.parametrize("case", [*BUNDLE_SEEDS, "several differences"])
+def test_known_bundle_difference_does_not_hide_a_defect(case: str, tmp_path: Path) -> None:
+    document = generate(BUNDLE_SEEDS[case]) if case in BUNDLE_SEEDS else etree.tostring(read(MOVED_BUNDLE).root)
     peer, ours = ask_peer(with_newer_default(document), tmp_path), ask_ours(document, tmp_path)
 
-    def verdict(decision: Decision) -> tuple[bool, str]:
+    def differing(decision: Decision) -> list[str]:
         theirs, own = forgive(document, peer, decision)
-        return bool(own.differing(theirs)), version_difference(document, theirs, own)
+        return own.differing(theirs)
 
     assert ours.differing(peer)
-    assert verdict(ours)[0] == bool(rule)
-    assert not rule or verdict(ours)[1] == rule
+    assert differing(ours) == []
     shared = next(edge for edge in ours.edges if edge in peer.edges)
     reverse = " -> ".join(reversed(shared.split(" -> ")))
     defects = (
@@ -201,10 +212,7 @@ def test_known_bundle_difference_does_not_hide_a_defect(seed: int, rule: str, tm
         replace(ours, steps=ours.steps[1:]),
         replace(ours, scores=(*ours.scores, "b1-podman-0 allocation score on n1: 12345")),
     )
-    for defect in defects:
-        differs, excuse = verdict(defect)
-        assert differs
-        assert not rule or excuse != rule
+    assert all(map(differing, defects))
 
 
 @needs_peer

@@ -36,7 +36,11 @@ _GROUP = re.compile(r"\* Resource Group: (\w+)\b(?!:\d)")
 _INSTANCE = re.compile(r" (\S+):(\d+)_[a-z]+_0 ")
 """Matches the resource name and the instance number in the name of a clone instance's action."""
 
-_CONTAINER_SCORE = re.compile(r"\S+-(?:docker|podman)-\d+ allocation score on \S+: \S+")
+_CONTAINER_SCORE = re.compile(r"(\S+-(?:docker|podman)-\d+ allocation score on \S+): (\S+)")
+"""Matches a score line of a container. The groups are the text before the score, and the score."""
+
+_SCORES_PER_ASSIGNMENT = 2
+"""A container that is assigned once has two scores per node: one from its bundle, and one from the assignment."""
 
 _STOP_BEFORE_GUEST_FENCING = re.compile(r"rsc_op stop (\S+) \S+ \S+ - -> (pseudo_event stonith .*)")
 """Matches an edge from the stop of a launcher, with the stop's operation key and the fencing action as groups."""
@@ -147,7 +151,44 @@ def forgive(document: bytes, peer: Decision, ours: Decision) -> tuple[Decision, 
     ours = _without_inferred_on_fail(root, peer, ours)
     peer = replace(peer, summary=_with_requests_first(peer.summary, ours.summary))
     ours = _without_further_launcher_stops(peer, ours)
+    ours = _without_distant_replica_edges(root, peer, ours)
+    ours = _with_container_attempts_alike(peer, ours)
     return peer, _with_replica_steps_alike(root, peer, ours)
+
+
+def _without_distant_replica_edges(root: etree._Element, peer: Decision, ours: Decision) -> Decision:
+    """Remove our additional edges between instances of a bundled primitive that are not neighbours.
+
+    A bundled primitive is an ordered clone. Version 2.1.5 orders each instance after the previous one, and 3.0.2 orders
+    it after all earlier ones (actions, 7.4).
+    """
+    bundled, known = _bundled_primitives(root), set(peer.edges)
+
+    def links_distant_replicas(edge: str) -> bool:
+        first, then = (_INSTANCE.search(action) for action in edge.split(" -> ", 1))
+        if first is None or then is None:
+            return False
+        return first[1] == then[1] and first[1] in bundled and abs(int(first[2]) - int(then[2])) > 1
+
+    return replace(ours, edges=tuple(edge for edge in ours.edges if edge in known or not links_distant_replicas(edge)))
+
+
+def _with_container_attempts_alike(peer: Decision, ours: Decision) -> Decision:
+    """Ignore repeated scores and bans of containers if a container was assigned more than once.
+
+    If the first attempt moves a container, 3.0.2 retries at once (placement, 14.3), and 2.1.5 retries after the other
+    containers. Each attempt prints its scores, and bans the nodes that are full at that point. All other scores and the
+    resulting placement are still compared.
+    """
+    attempts = Counter(match[1] for line in ours.scores if (match := _CONTAINER_SCORE.fullmatch(line)))
+
+    def comparable(scores: tuple[str, ...]) -> tuple[list[str], set[str]]:
+        containers = {line: match[2] for line in scores if (match := _CONTAINER_SCORE.fullmatch(line))}
+        allowed = {line for line, score in containers.items() if score != "-INFINITY"}
+        return [line for line in scores if line not in containers], allowed
+
+    retried = max(attempts.values(), default=0) > _SCORES_PER_ASSIGNMENT
+    return replace(ours, scores=peer.scores) if retried and comparable(ours.scores) == comparable(peer.scores) else ours
 
 
 def _without_further_launcher_stops(peer: Decision, ours: Decision) -> Decision:
@@ -317,43 +358,9 @@ def version_difference(document: bytes, peer: Decision, ours: Decision) -> str:
     reasons = (
         ("unmanaged on a lost node", _is_unmanaged_and_lost(peer, ours)),
         ("migration that failed", _is_restarted_after_migration(root, peer, ours)),
-        ("an order of replicas", _orders_distant_replicas(root, peer, ours)),
-        ("a container that is assigned again", _repeats_container_scores(peer, ours)),
         *((rule.name, bool(differing) and rule.applies(root, differing[0])) for rule in NEWER),
     )
     return next((name for name, holds in reasons if holds), "")
-
-
-def _orders_distant_replicas(root: etree._Element, peer: Decision, ours: Decision) -> bool:
-    """Return whether our graph only adds edges between instances of a bundled primitive that are not neighbours.
-
-    A bundled primitive is an ordered clone. Version 2.1.5 orders each instance after the previous one, and 3.0.2 orders
-    it after all earlier ones (actions, 7.4). The added edges may change the order of the steps.
-    """
-    if ours.differing(peer) not in (["edges"], ["edges", "steps"]) or sorted(ours.steps) != sorted(peer.steps):
-        return False
-    bundled = _bundled_primitives(root)
-
-    def links_distant_replicas(edge: str) -> bool:
-        first, then = (_INSTANCE.search(action) for action in edge.split(" -> "))
-        if first is None or then is None:
-            return False
-        return first[1] == then[1] and first[1] in bundled and abs(int(first[2]) - int(then[2])) > 1
-
-    known, own = set(peer.edges), set(ours.edges)
-    return known <= own and all(map(links_distant_replicas, own - known))
-
-
-def _repeats_container_scores(peer: Decision, ours: Decision) -> bool:
-    """Return whether our result only repeats container scores that Pacemaker reports too.
-
-    If a container cannot stay on its node, 3.0.2 assigns it again and prints the scores of every attempt (placement,
-    14.3).
-    """
-    if ours.differing(peer) != ["scores"]:
-        return False
-    known, own = Counter(peer.scores), Counter(ours.scores)
-    return known <= own and all(line in known and _CONTAINER_SCORE.fullmatch(line) for line in own - known)
 
 
 def _is_unmanaged_and_lost(peer: Decision, ours: Decision) -> bool:
