@@ -193,10 +193,11 @@ def _has_other_parameters(operation: Operation, started: StartParameters) -> boo
 def _may_run(started: StartParameters, outcome: ExecutionOutcome) -> bool:
     """Return whether a probe with the start parameters shows that the old instance may still be running.
 
-    If the resource has run with these parameters, a failed probe counts: the instance may be half stopped. If it has
-    never run, only a timeout counts, because many agents fail when their parameters are wrong.
+    A failed probe counts, because the instance may be half started or half stopped. The exception is a resource whose
+    start and stop both failed, and which was then cleaned up. Many agents fail every action when their parameters are
+    wrong, so that only a timeout counts in this case.
     """
-    if started.has_run:
+    if started.has_run or not started.ordered_next:
         return bool(may_be_active(outcome.exit_code, outcome.status))
     return outcome.status is OperationStatus.TIMEOUT or reports_active(outcome.exit_code, outcome.status)
 

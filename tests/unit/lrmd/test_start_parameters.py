@@ -184,6 +184,7 @@ def test_both_probe_executions_share_one_timeout() -> None:
 def test_a_corrected_parameter_is_tried_where_the_old_one_never_worked() -> None:
     failed_start = Node.ready()
     failed_start.run(operation("vip", "start", parameters=OLD), 1)
+    failed_start.run(operation("vip", "stop", parameters=OLD), 1)
     failed_probe = Node.ready()
     failed_probe.run(operation("vip", "monitor", parameters=OLD), 1)
     for node in (failed_start, failed_probe):
@@ -194,6 +195,18 @@ def test_a_corrected_parameter_is_tried_where_the_old_one_never_worked() -> None
         assert running(node) == ("monitor", NEW)
         node.end("vip", 7)
         assert node.executor.active_order == ()
+
+
+def test_a_half_started_resource_is_stopped_after_a_change_and_a_cleanup() -> None:
+    node = Node.ready()
+    node.run(operation("vip", "start", parameters=OLD), 1)
+    node.say(Forget(99, STAMP, "vip"))
+
+    node.run(operation("vip", "monitor", parameters=NEW), 1)
+
+    assert (node.running, node.told()[-1]) == ({}, "vip monitor DONE 1")
+    node.order(operation("vip", "stop", parameters=NEW))
+    assert running(node) == ("stop", OLD)
 
 
 def test_failed_resource_is_not_reported_as_stopped_after_a_change() -> None:
