@@ -57,6 +57,8 @@ def awaiting_probes(cluster: Cluster) -> Iterator[tuple[Resource, Node]]:
     """Yield (resource, node) wherever a configured resource may be active although its operation history was erased."""
     for status in cluster.state.node_status:
         for history in status.resources:
-            node = find_node(cluster, status.id, status.name) if is_erased(cluster, history) else None
+            if history.last_role is None or not is_erased(cluster, history):  # The first test avoids most calls.
+                continue
+            node = find_node(cluster, status.id, status.name)
             if node is not None and (resource := configured_resource(cluster, node, history.id)) is not None:
                 yield resource, node

@@ -5,6 +5,7 @@ Source: Pacemaker Explained, "Probes". See also docs/design/scheduler.md.
 
 from __future__ import annotations
 
+from cib.values.attribute_names import base_name
 from pengine.constants import (
     ABSENT,
     BUNDLE,
@@ -22,6 +23,7 @@ from pengine.constants import (
 )
 from pengine.placement.clone_instances import sort_by_number
 from pengine.placement.node_ranking import assigned_nodes
+from pengine.status.erased_operation_history import awaiting_probes
 from pengine.status.stale_bundle_connections import is_stale_connection
 from pengine.transition.bundle_orderings import order_replica_probes
 from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
@@ -32,8 +34,12 @@ from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 
 def schedule_probes(cluster: Cluster) -> None:
     """Schedule a probe for each resource on each usable node where its state is unknown."""
-    if not cluster.options.enable_startup_probes:
-        return
+    if cluster.options.enable_startup_probes:
+        _schedule_discovery(cluster)
+    _probe_erased(cluster)
+
+
+def _schedule_discovery(cluster: Cluster) -> None:
     clones: dict[str, _ProbeInstances] = {}
     unknown: list[Resource] | None = None
     for node in cluster.nodes:
@@ -48,6 +54,23 @@ def schedule_probes(cluster: Cluster) -> None:
             unknown = [resource for resource in cluster.resources if not _is_known(resource, online)]
         for resource in unknown:
             _probe(cluster, resource, node, clones)
+
+
+def _probe_erased(cluster: Cluster) -> None:
+    """Probe the resources that were active when their history was erased, even where discovery is disabled."""
+    erased = list(awaiting_probes(cluster))
+    if not erased:
+        return
+    probes = (action for action in cluster.actions if action.task == "monitor" and not action.interval_ms)
+    probed = {(_history_name(action.resource), action.node) for action in probes if action.resource}
+    for resource, node in erased:
+        is_up = (node.online or _is_unseen_guest(cluster, node)) and not (node.unclean or node.is_known_down)
+        if is_up and (_history_name(resource), node) not in probed and _is_unknown_on(cluster, resource, node):
+            _create_probe(cluster, resource, node)
+
+
+def _history_name(resource: Resource) -> str:
+    return base_name(resource.id) if resource.anonymous() else resource.id
 
 
 def _is_unseen_guest(cluster: Cluster, node: Node) -> bool:
@@ -145,24 +168,27 @@ def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str
 
 
 def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
+    if _is_unknown_on(cluster, resource, node) and _allows_discovery(resource, node):
+        _create_probe(cluster, resource, node)
+
+
+def _is_unknown_on(cluster: Cluster, resource: Resource, node: Node) -> bool:
+    """Return whether a primitive has no result on a node, and is of a kind that can be probed there."""
     if node.is_remote_kind and not may_be_on_remote(cluster, resource, node):
-        return
+        return False
     if resource.launcher is not None and not resource.is_connection:
-        return
-    if resource.removed or resource.not_run or node.index in resource.found.known_on:
-        return
+        return False
+    return not (resource.removed or resource.not_run or node.index in resource.found.known_on)
+
+
+def _allows_discovery(resource: Resource, node: Node) -> bool:
+    """Return whether the `resource-discovery` options of a primitive's location constraints allow a probe on a node."""
     table = resource.placement.allowed
     absent = table.scores[node.index] == ABSENT
     mode = node.mode if absent else table.modes[node.index]
-    if (resource.placement.exclusive_discovery or resource.top().placement.exclusive_discovery) and (
-        absent or mode != PROBE_EXCLUSIVE
-    ):
-        return
-    if mode == PROBE_NEVER:
-        return
-    if node.is_guest and not _guest_stays(cluster, resource, node):
-        return
-    _create_probe(cluster, resource, node)
+    if resource.placement.exclusive_discovery or resource.top().placement.exclusive_discovery:
+        return not absent and mode == PROBE_EXCLUSIVE
+    return mode != PROBE_NEVER
 
 
 def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
@@ -207,6 +233,8 @@ def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
 
 
 def _create_probe(cluster: Cluster, resource: Resource, node: Node) -> None:
+    if node.is_guest and not _guest_stays(cluster, resource, node):
+        return
     probe = request(cluster, resource, operation_key(resource.id, "monitor"), "monitor", node, False)
     probe.clear(OPTIONAL)
     order_after_unfencing(cluster, resource, node, probe, ORDERED)

@@ -138,6 +138,12 @@ def is_probed_before_migration(cluster: Cluster, connection: Resource) -> bool:
     return owner.online and not owner.unclean and may_migrate(launcher, host)
 
 
+def _is_probed_before_stop(cluster: Cluster, node: Node, connection: Resource) -> bool:
+    """Return whether a guest node's probes must use its current connection, because that connection moves or stops."""
+    stops = current_node(connection) is not None and connection_state(node, connection) == STOPPING
+    return (stops and cluster.state.as_run) or is_probed_before_migration(cluster, connection)
+
+
 def _after_start(cluster: Cluster, first: Resource, action: Action, marks: int = 0) -> None:
     key = operation_key(first.id, "start")
     marks |= GUEST_ALLOWED | UNRUNNABLE_FIRST_BLOCKS
@@ -191,7 +197,7 @@ def _order_on_guest(cluster: Cluster, action: Action, node: Node, connection: Re
     elif task in ("stop", "demote", "migrate_to", "migrate_from"):
         if not launcher.found.failed:
             _before_stop(cluster, action, connection)
-    elif task == "monitor" and not action.interval_ms and is_probed_before_migration(cluster, connection):
+    elif task == "monitor" and not action.interval_ms and _is_probed_before_stop(cluster, node, connection):
         _before_stop(cluster, action, connection)
     elif not action.interval_ms:
         _after_start(cluster, connection, action)

@@ -2,6 +2,7 @@
 
 from cib.requests import Request
 from crmd.messages import ApplyCib
+from lab.simulator.scenario import primitive
 from lab.simulator.scripted_cluster import Stage
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 
@@ -25,6 +26,20 @@ def cluster(*constraints, resources="", members=MEMBERS, fencing=True, edit=lamb
     stage.run_until(lambda: stage.where("db") == ["r1"])
     stage.settle()
     assert (stage.acting_dc(), stage.remotes["r1"].owner) == ("a", "b")
+    return stage
+
+
+def app_on(host, *, fencing=True):
+    """Return a settled cluster in which `app` prefers `host`, but may run anywhere."""
+    remotes = ("r1",) if host in MEMBERS else (host,)
+    added = f"{primitive('app')}</resources><constraints>{location('app', host, 100)}"
+    text = cib(remotes, fencing=fencing).replace("</resources><constraints>", added)
+    stage = Stage(*MEMBERS, cib=text, remotes=remotes)
+    stage.boot(*MEMBERS, *remotes)
+    stage.run(10)
+    stage.install(*MEMBERS)
+    stage.run_until(lambda: stage.where("app") == [host])
+    stage.settle()
     return stage
 
 

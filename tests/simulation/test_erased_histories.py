@@ -4,9 +4,9 @@ import pytest
 
 from cib.requests import Request
 from cib.typed_views.status_view import erased_resources
-from crmd.messages import ApplyCib, CleanupResource
+from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.scenario import primitive
-from tests.simulation.remote_stage import cluster, location, orders
+from tests.simulation.remote_stage import app_on, cluster, constrain, location, orders
 from tests.simulation.test_bundles import kill_executor, promoted, promoted_for, two_replicas
 
 pytestmark = pytest.mark.simulation
@@ -106,3 +106,36 @@ def test_a_refreshed_resource_is_not_started_beside_its_unreachable_remote_node(
     stage.run_until(lambda: "r2" in stage.where("db"), 200_000)
 
     assert (stage.where("db"), stage.violations) == (["r2"], [])
+
+
+def discovery(node, score, mode):
+    return f'<rsc_location id="probing" rsc="app" node="{node}" score="{score}" resource-discovery="{mode}"/>'
+
+
+@pytest.mark.parametrize("host", ["c", "r1", "g1"])
+@pytest.mark.parametrize("setting", ["never", "exclusive", "cluster option", "node attribute"])
+def test_a_refreshed_resource_is_probed_although_discovery_is_disabled(host, setting):
+    stage = app_on(host)
+    if setting == "never":
+        constrain(stage, discovery(host, 0, "never"))
+    elif setting == "cluster option":
+        set_option(stage, "enable-startup-probes", "false")
+    elif setting == "node attribute":
+        stage.ask("a", UpdateAttribute(1, host, "resource-discovery-enabled", "false", "forever"))
+
+    refresh(stage, "app")
+    constrain(stage, discovery("a", 1000, "exclusive" if setting == "exclusive" else "always"))
+    stage.run(5000)
+
+    assert (stage.where("app"), stage.violations) == (["a"], [])
+
+
+def test_a_refreshed_resource_is_probed_on_a_guest_node_that_shuts_down():
+    stage = app_on("g1")
+    refresh(stage, "app")
+    constrain(stage, location("app", "a", 50))
+
+    stage.remotes["g1"].stop_messaging()
+    stage.run(5000)
+
+    assert (stage.where("app"), stage.violations) == (["a"], [])
