@@ -69,6 +69,8 @@ class _CleanupExceptions:
     """Deleted resources that may be active, and that the cluster still has to stop."""
     awaited: list[str] = field(default_factory=list)
     """Resources that were skipped because they may be migrating to the node, where a probe would be premature."""
+    left_running: list[str] = field(default_factory=list)
+    """Resources that were skipped because they were left running on a remote node, which cannot be probed."""
 
 
 class DcClients:
@@ -180,6 +182,7 @@ class DcClients:
         for node in (*self._cib.node_rows(), *remotes):
             if request.node and node != request.node:
                 continue
+            left_running = remote_node_states.left_running(self._cib, node)
             for resource in self._resources_on(node, request, configured):
                 for_good = base_name(resource) not in configured
                 if for_good:
@@ -197,6 +200,10 @@ class DcClients:
                     self._gone.setdefault((origin, number), _CleanupExceptions()).awaited.append(
                         f"{resource} on {node}"
                     )
+                    continue
+                elif resource in left_running:
+                    skipped = self._gone.setdefault((origin, number), _CleanupExceptions())
+                    skipped.left_running.append(f"{resource} on {node}")
                     continue
                 found += 1
                 self._start_cleanup(_Cleanup(origin, number, node, resource, request, for_good))
@@ -328,6 +335,7 @@ def _describe_skipped(gone: _CleanupExceptions) -> str:
     told = {
         "no longer configured, and will be stopped as soon as possible": gone.kept,
         "skipped because a live migration may be in progress": gone.awaited,
+        "skipped because the node is disconnected and may still run the resource": gone.left_running,
     }
     return "".join(f"; {words}: {', '.join(names)}" for words, names in told.items() if names)
 

@@ -1,7 +1,7 @@
 """Reads and writes the `node_state` entries of remote, guest and bundle nodes.
 
-The format is Pacemaker's. `in_ccm` is set from the join until the node is known to run no resources. Losing the
-connection does not clear it.
+The format is Pacemaker's. `in_ccm` is set from the join until the node is known to be down or its connection is stopped
+cleanly. Losing the connection does not clear it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from cib.typed_views.status_view import RemoteStateView, erased_resources, remot
 from cib.values.attribute_names import SHUTDOWN
 from crmd.recorded import last_known_roles, live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.operation_history import kept
+from crmd.recorded.operation_history import kept, runs
 from lrmd.messages import OperationStatus, ResourceTable
 
 STOPPED_THERE = "its cluster software was stopped"
@@ -117,6 +117,17 @@ def released(cib: CibView, name: str) -> list[Request]:
     if state.in_maintenance:
         return [*requests, *cib.delete_transient(name, (SHUTDOWN,))]
     return [*requests, status.delete_transient_attributes(name)]
+
+
+def left_running(cib: CibView, name: str) -> frozenset[str]:
+    """Return the resources that were still running when a remote node's connection was stopped.
+
+    These resources were unmanaged at the time. They keep running, and only their history shows it.
+    """
+    if state_of(cib, name).in_ccm != 0:
+        return frozenset()
+    recorded = {entry.resource for entry in cib.history(name)}
+    return frozenset(resource for resource in recorded if runs(cib.history(name, resource)))
 
 
 def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:

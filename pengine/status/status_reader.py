@@ -72,11 +72,11 @@ def _nesting(node: Node) -> tuple[bool, bool]:
 def _is_accounted_for(node: Node) -> bool:
     """Return whether the operation history of a disconnected remote or guest node is still valid and should be read.
 
-    For a remote node, the controller must have recorded that the node may be running resources, or is neither connected
-    nor fenced. A guest node's history is always valid: its resources keep running without the connection, and the
-    history is erased when the guest stops.
+    For a remote node, the controller must have recorded its state. Unmanaged resources keep running after the
+    connection is stopped, and fencing erases the history. A guest node's history is always valid: its resources keep
+    running without the connection, and the history is erased when the guest stops.
     """
-    return node.is_guest or node.may_run_something or bool(node.status_attributes.get("absent"))
+    return node.is_guest or node.may_run_something or node.is_known_down or bool(node.status_attributes.get("absent"))
 
 
 def _readable(cluster: Cluster, node: Node) -> bool:

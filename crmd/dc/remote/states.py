@@ -71,6 +71,8 @@ class State(Enum):
     """Fencing is disabled and the node has no owner. It stops its resources when its lease expires."""
     NO_LEASE = auto()
     """Fencing is disabled, and the node was lost in maintenance. It never stops its resources by itself."""
+    DELETED_WHILE_ACTIVE = auto()
+    """The node was deleted while it had unmanaged resources, so the scheduler cannot see that they are running."""
     HOST_UNAVAILABLE = auto()
     """The host of a bundle node accepts no action requests."""
 
@@ -113,6 +115,8 @@ class Facts(NamedTuple):
     startup_fencing: bool = True
     has_lease: bool = True
     in_maintenance: bool = False
+    abandoned: frozenset[str] = frozenset()
+    """The resources that were left running on a node that has since been deleted."""
 
     @property
     def joined(self) -> bool:
@@ -161,6 +165,7 @@ _RULES: _Rules = (
     (State.MOVING, lambda node: node.joined and node.graph_connects),
     (State.ONLINE, lambda node: node.joined),
     (State.FIRST_CONTACT, lambda node: node.is_new and node.graph_connects),
+    (State.DELETED_WHILE_ACTIVE, lambda node: bool(node.abandoned)),
     (State.OFFLINE, lambda node: node.presence is not Presence.UP),
     (State.LEASE_EXPIRING, lambda node: not node.fencing_enabled and node.has_lease),
     (State.NO_LEASE, lambda node: not node.fencing_enabled),
@@ -188,6 +193,7 @@ BLOCKED: dict[State, Block] = {
     State.FENCING_JOINED: _RESOURCES,
     State.LEASE_EXPIRING: _RESOURCES,
     State.NO_LEASE: _RESOURCES,
+    State.DELETED_WHILE_ACTIVE: Block.STARTS,
     State.HOST_UNAVAILABLE: _RESOURCES,
 }
 
@@ -262,7 +268,7 @@ def _possibly_active(state: State, facts: Facts, history: History) -> frozenset[
     if facts.kind is Kind.BUNDLE:
         return history.active if facts.presence is Presence.DOWN else history.recorded
     if facts.presence is Presence.DOWN:
-        return frozenset()
+        return facts.abandoned
     if session.orders_known or facts.in_maintenance:
         return history.active | unrecorded
     return ALL_RESOURCES if facts.kind is Kind.REMOTE else history.recorded
