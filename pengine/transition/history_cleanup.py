@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.constants import FIRST_IMPLIES_THEN, ORDERED
+from pengine.constants import FIRST_IMPLIES_THEN, ORDERED, UNRUNNABLE_FIRST_BLOCKS
 from pengine.working_set.action_creation import operation_key, order_tasks, request
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
@@ -13,5 +13,6 @@ def schedule_cleanup(cluster: Cluster, resource: Resource, node: Node, optional:
         return
     request(cluster, resource, operation_key(resource.id, "delete"), "delete", node, optional)
     marks = FIRST_IMPLIES_THEN if optional else ORDERED
-    order_tasks(cluster, resource, "stop", resource, "delete", marks)
+    needs_stop = UNRUNNABLE_FIRST_BLOCKS if cluster.state.as_run else 0
+    order_tasks(cluster, resource, "stop", resource, "delete", marks | needs_stop)
     order_tasks(cluster, resource, "delete", resource, "start", marks)

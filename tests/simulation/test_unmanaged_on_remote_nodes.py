@@ -64,3 +64,20 @@ def test_the_resource_keeps_running_when_its_node_is_connected_again():
     set_meta(stage, "r1", "target-role", "Started")
 
     assert (stage.where("app"), stage.started("app"), stage.where("db")) == (["r1"], 1, ["r1"])
+
+
+def test_a_failed_stop_is_remembered_while_its_node_is_being_deleted():
+    stage = app_on("r1", fencing=False)
+    stage.results["r1", "app", "stop"] = (1, 10)
+    stage.clients.ban("app", "r1")
+    stage.run(2000)
+
+    stage.ask("a", ApplyCib(2, (Request("delete", xpath="//primitive[@id='r1']"),)))
+    stage.run(2000)
+    set_meta(stage, "app", "priority", "1")
+    assert stage.where("app") == ["r1"]
+
+    del stage.results["r1", "app", "stop"]
+    stage.ask("a", CleanupResource(3, "app"))
+    stage.run(5000)
+    assert (stage.started("app"), stage.remotes["r1"].owner) == (2, "")
