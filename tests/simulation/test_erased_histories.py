@@ -109,7 +109,7 @@ def test_a_refreshed_resource_is_not_started_beside_its_unreachable_remote_node(
 
 
 def discovery(node, score, mode):
-    return f'<rsc_location id="probing" rsc="app" node="{node}" score="{score}" resource-discovery="{mode}"/>'
+    return f'<rsc_location id="probing-{node}" rsc="app" node="{node}" score="{score}" resource-discovery="{mode}"/>'
 
 
 @pytest.mark.parametrize("host", ["c", "r1", "g1"])
@@ -139,3 +139,14 @@ def test_a_refreshed_resource_is_probed_on_a_guest_node_that_shuts_down():
     stage.run(5000)
 
     assert (stage.where("app"), stage.violations) == (["a"], [])
+
+
+def test_a_refreshed_bundle_keeps_its_primary_although_startup_probes_are_disabled():
+    stage, _ = two_replicas("b")
+    set_option(stage, "enable-startup-probes", "false")
+    starts = orders(stage, "_start_0")
+
+    refresh(stage, "base")
+
+    assert promoted_for(stage, 10_000) == {("b",)}
+    assert (orders(stage, "_start_0"), stage.violations) == (starts, [])
