@@ -363,3 +363,32 @@ def test_remote_node_runs_a_systemd_unit_and_leaves_cleanly_at_shutdown(make_sit
     site.lab.wait_for("it is off", lambda: not node.is_on, WAIT_S)
     site.placed(shop=None, db8=None)
     assert ("has left the cluster" in machine.log(), site.fenced()) == (True, [])
+
+
+@pytest.mark.long(seconds=25, watches=CORES)
+def test_resource_in_maintenance_stays_on_its_node_while_the_connection_is_stopped(make_site):
+    site = make_site(fencing=False)
+    site.here("crm -w node maintenance db7")
+
+    site.here("crm -w resource stop db7")
+    site.here("crm -w resource refresh web")
+    site.placed(db7=None)
+
+    site.here("crm -w resource start db7")
+    site.here("crm -w node ready db7")
+    site.placed(web="db7")
+    assert site.story() == ["db7 start"]
+
+
+@pytest.mark.long(seconds=25, watches=("pengine/transition/probes.py",))
+def test_refresh_finds_running_resources_although_startup_probes_are_disabled(make_site):
+    site = make_site()
+    site.configure("primitive pool ocf:pacemaker:Dummy\nclone pools pool\nproperty enable-startup-probes=false\n")
+    site.here("crm_resource --wait")
+
+    site.here("crm -w resource refresh")
+
+    site.placed(web="db7")
+    assert site.story() == ["db7 start"]
+    assert site.here("cibadmin -Q -o status").count('operation_key="pool_start_0"') == 0
+    assert site.here("crm_resource -W -r pools").count("is running on") == len(site.lab.nodes)
