@@ -263,7 +263,7 @@ def test_imported_cluster_behaves_like_keepalived(name: str) -> None:
 @pytest.mark.long(seconds=60, watches=WATCHES)
 def test_cluster_imported_by_a_release_fails_over_during_and_after_an_upgrade(tmp_path: Path) -> None:
     try:
-        commands = released.make(tmp_path, released.RELEASES[-1])
+        commands = released.make(tmp_path, released.RELEASES[2])
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     route = "virtual_routes {\n10.10.0.0/16 via 10.5.0.9 dev lan table 7\n}"

@@ -123,7 +123,10 @@ def fenced(mixed: Mixed, node: str) -> bool:
 
 @pytest.mark.parametrize(
     "commit",
-    [released.RELEASED, pytest.param(released.RELEASES[-1], marks=pytest.mark.long(seconds=45, watches=("crmd/",)))],
+    [
+        released.RELEASED,
+        *(pytest.param(each, marks=pytest.mark.long(seconds=45, watches=("crmd/",))) for each in released.RELEASES[2:]),
+    ],
     ids=lambda commit: commit[:7],
 )
 def test_released_and_current_nodes_form_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ from ipc import entry_points
 from ipc.supervision import ProcessName
 from tests.lab.released import RELEASES
 from tests.run import CODE, ROOT
+from tests.unit.test_released_names import released
 
 TABLE = {name: module for name, module in vars(entry_points).items() if name.isupper()}
 PRODUCT = [package for package in CODE if package not in ("lab", "tests")]
@@ -60,6 +61,7 @@ def test_modules_that_a_release_starts_by_name_still_exist(commit):
     if found.returncode > 1:
         pytest.skip("the released version is not in the history")
     modules = {match[-1] for match in re.findall(LITERAL_START, found.stdout)}
+    modules.update(re.findall(r'^[A-Z_]+ = "([a-z_.]+)"', released(commit, "ipc/entry_points.py") or "", re.M))
 
     assert modules
     assert [module for module in modules - NEVER_STARTED_ACROSS_VERSIONS if not is_runnable(module)] == []

@@ -13,6 +13,7 @@ CONTRACTS = {
     "729425f": "docs/design/0001-contracts.md",
     "42f28545": "docs/design/contracts.md",
     "aa54cb90": "docs/design/contracts.md",
+    "6b56b6b0": "docs/design/contracts.md",
 }
 OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")
