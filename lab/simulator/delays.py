@@ -33,6 +33,8 @@ class Tempo:
     """The time that a killed agent takes to exit."""
     event_us: int = 0
     """The time that each event occupies a machine's single CPU, in microseconds."""
+    controller_keepalive: int = 1000
+    """The interval at which a controller reports to its supervisor."""
 
 
 def steady() -> Tempo:

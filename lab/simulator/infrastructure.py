@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cib.configuration import cluster_options, remote_nodes
 from cib.document import Document
-from crmd.events import Link
+from crmd.events import Link, Scheduled
 from lab.simulator.checks.interruption import Instance
 from lab.simulator.checks.invariant import Invariant
 from lab.simulator.checks.resources import promotion_of
@@ -49,6 +49,10 @@ class Infrastructure:
         self.observers: list[Observer] = [self.clients]
         self.agent_behaviour: Callable[[str, Operation], AgentFault | None] = lambda _node, _operation: None
         """Decides an operation's duration and outcome on a node. A result of None selects the default behaviour."""
+        self.scheduler_defect: Callable[[Scheduled], Scheduled] = lambda answer: answer
+        """Alters each result of the scheduler before the controller receives it."""
+        self.boots_after_reset = True
+        """Whether a machine boots by itself after it was fenced or has reset itself."""
         content = content or configuration(scenario)
         for machine in self.machines.values():
             machine.disk.write_first_cib(content)
@@ -77,7 +81,7 @@ class Infrastructure:
         """Power on a machine after a delay, unless it is already on or a fence device keeps it off."""
 
         def boot() -> None:
-            if not machine.powered and self.power.has_power(machine.name):
+            if self.boots_after_reset and not machine.powered and self.power.has_power(machine.name):
                 machine.power_on()
 
         self.world.after(delay_ms, boot)

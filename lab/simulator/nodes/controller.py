@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Protocol
 
 from cib.configuration import node_id
@@ -56,6 +57,7 @@ from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.checks.fencing import target_of
 from lab.simulator.checks.private_attributes import AGENT
+from lab.simulator.checks.suite import UNCHECKED
 from lab.simulator.checks.transitions import TransitionWatch
 from lab.simulator.nodes.agents import SimulatedResources
 from lab.simulator.nodes.host import Host
@@ -70,7 +72,6 @@ from stonith.fencer import Fencer
 from stonith.messages import WATCHDOG
 
 SLOW_FSYNC_MS = (200, 3000)
-STILL_HERE_MS = 1000
 DIGEST_EVERY = 8
 """Replica digests are compared at every configuration change and after this many status updates."""
 
@@ -79,6 +80,7 @@ class ControllerServices(Protocol):
     """The parts of the cluster outside its own machine that a simulated controller needs."""
 
     has_connections: bool
+    scheduler_defect: Callable[[Scheduled], Scheduled]
 
     def open_link(self, controller: SimulatedProcess, link: Link) -> RemoteLink: ...
     def reset_assumed(self, name: str, generation: int) -> None: ...
@@ -117,7 +119,8 @@ class ControllerProcess(SimulatedProcess):
         self.core = Controller(
             settings, replica, Fencer(machine.name, machine.world.rng, machine.world.now), machine.world.now
         )
-        self._watch = TransitionWatch(self, settings.uuid, machine.cluster.invariants)
+        invariants = machine.cluster.invariants
+        self._watch = TransitionWatch(self, settings.uuid, invariants) if invariants.enabled else UNCHECKED
         self._observers = machine.cluster.observers
         self._policy = SchedulerProcess(
             machine.name, lambda: self.core.document.to_compact_bytes(), machine.cluster.invariants.cib
@@ -174,7 +177,7 @@ class ControllerProcess(SimulatedProcess):
     def _send_keepalive(self) -> None:
         if self._messaging is not None:
             self._messaging.send(self, StillHere(self.core.fencing, self.core.counts_on_watchdogs, self.core.dc))
-            self.later(STILL_HERE_MS, self._send_keepalive)
+            self.later(self.machine.cluster.tempo.controller_keepalive, self._send_keepalive)
 
     def attach_executor(self, connection: SimulatedSocket) -> None:
         """Start using a new connection to lrmd. A stalled controller first handles the loss of the previous one."""
@@ -297,7 +300,7 @@ class ControllerProcess(SimulatedProcess):
                 pass
 
     def _document_changed(self, version: tuple[int, int, int], *, replaced: bool) -> None:
-        if self._leaving:
+        if self._leaving or not self.machine.cluster.invariants.enabled:
             return
         watch = self.machine.cluster.invariants.cib
         watch.version(self.machine.name, version, replaced=replaced)
@@ -367,6 +370,7 @@ class ControllerProcess(SimulatedProcess):
         self.world.reached["schedules"] += 1
         answer = self._policy.schedule(effect)
         if isinstance(answer, Scheduled):
+            answer = self._services.scheduler_defect(answer)
             if effect.busy and answer.graph.synapses:
                 self.world.reached["decisions beside something in flight"] += 1
             for observer in self._observers:
