@@ -1,0 +1,1 @@
+"""Runs sequences of administrator commands and faults against the simulator. See docs/design/sweep.md."""

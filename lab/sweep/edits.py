@@ -1,0 +1,93 @@
+"""The steps that change the CIB and need more than one fixed command. Each returns False if it is refused."""
+
+from __future__ import annotations
+
+from tempfile import NamedTemporaryFile
+
+from cib.document import Document
+from cib.requests import Request
+from lab.sweep.case import Case
+from lab.sweep.setups import APP, OTHER
+
+_SLOW_STOP_MS = 8_000
+
+
+def create(name: str, case: Case) -> bool:
+    """Define the deleted resource again, under the given ID."""
+    return case.primitive is None and _load(case, "load update", "\n".join(case.setup.definition(name)))
+
+
+def change_agent(case: Case) -> bool:
+    """Switch to another agent that controls the same service."""
+    if not case.admin.crm(f"configure show {case.name}"):
+        return False
+    text = case.admin.output
+    return _load(case, "load update", text.replace(":One", ":Two") if ":One" in text else text.replace(":Two", ":One"))
+
+
+def swap_services(case: Case) -> bool:
+    """Exchange the services of two resources in one commit. The tested resource stops slowly."""
+    ours, theirs = case.service_of(case.name), case.service_of(OTHER)
+    case.site.services.slow["stop"] = _SLOW_STOP_MS
+    return bool(ours) and case.admin.crm("configure", f"set {case.name}.svc {theirs}", f"set {OTHER}.svc {ours}")
+
+
+def pass_service_on(case: Case) -> bool:
+    """Apply a file that gives the tested resource a new service, and its previous service to another resource."""
+    ours, theirs = case.service_of(case.name), case.service_of(OTHER)
+    if not (ours and case.admin.crm("configure show")):
+        return False
+    case.site.services.slow["stop"] = _SLOW_STOP_MS
+    text = case.admin.output.replace(f"svc={ours}", f"svc=new{ours}").replace(f"svc={theirs}", f"svc={ours}")
+    return _load(case, "apply", text)
+
+
+def restore(case: Case) -> bool:
+    """Replace the CIB, including its status, by the copy from before the sequence with a higher version."""
+    console = case.site.console()
+    assert console is not None
+    if case.site.select("resources/clone[@id='copies']"):
+        case.oracle.allow_stop(APP)
+    saved = Document.from_bytes(case.saved_cib)
+    epochs = (f' epoch="{epoch}"'.encode() for epoch in (saved.version.epoch, console.version()[1] + 1))
+    return case.admin.cibadmin(Request("replace", xml=case.saved_cib.replace(next(epochs), next(epochs), 1)))
+
+
+def erase(path: str, case: Case) -> bool:
+    """Delete the host's element from the CIB."""
+    return case.admin.cibadmin(Request("delete", xpath=path.format(host=case.host)))
+
+
+def resume(case: Case) -> bool:
+    """End every form of maintenance that the configuration contains."""
+    case.oracle.requests -= {"maint", "nodemaint", "rscmaint", "unmanage"}
+    commands = [
+        *(f"maintenance off {name}" for name in _marked(case, "resources", "maintenance", "true")),
+        *(f"resource manage {name}" for name in _marked(case, "resources", "is-managed", "false")),
+        *(f"node ready {name}" for name in _marked(case, "nodes", "maintenance", "on", "true")),
+        *("maintenance off" for _ in _marked(case, "crm_config", "maintenance-mode", "true")),
+    ]
+    return bool([command for command in commands if case.admin.crm(f"{command} --yes")])
+
+
+def enable(case: Case) -> bool:
+    """Start all stopped resources, and bring all nodes out of standby."""
+    case.oracle.requests -= {"stop", "connstop", "standby"}
+    commands = [
+        *(f"node online {name}" for name in _marked(case, "nodes", "standby", "on", "true")),
+        *(f"resource start {name}" for name in _marked(case, "resources", "target-role", "Stopped", "Unpromoted")),
+    ]
+    return bool([command for command in commands if case.admin.crm(command)])
+
+
+def _marked(case: Case, section: str, name: str, *values: str) -> list[str]:
+    """Return the nodes or resources that have an attribute with one of the values."""
+    paths = (f"{section}//nvpair[@name='{name}'][@value='{value}']/../.." for value in values)
+    return [each.get("uname") or each.get("id", "") for path in paths for each in case.site.select(path)]
+
+
+def _load(case: Case, command: str, text: str) -> bool:
+    with NamedTemporaryFile("w", encoding="utf-8") as file:
+        file.write(text)
+        file.flush()
+        return case.admin.crm(f"configure {command} {file.name}")

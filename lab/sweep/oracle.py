@@ -1,0 +1,131 @@
+"""Checks each agent operation and each fencing against the real state and the administrator's requests.
+
+Every stop and fencing is a failure unless a step has allowed it. Nothing allows a double activation.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from lab.simulator.inspection import MachineView
+from lab.simulator.observer import Observer
+from lab.sweep.agents import Instance, service_of
+from lab.sweep.setups import APP, OTHER, REMOTE, TAIL, VM, subject_of
+from lab.sweep.site import Site
+from lrmd.messages import Operation
+
+POWER_CUT = "power cut"
+SUBJECTS = (APP, TAIL, OTHER, VM)
+
+
+class Harm(StrEnum):
+    """The kinds of failure, the most serious first. docs/design/sweep.md defines them."""
+
+    DOUBLE_START = "double-start"
+    DOUBLE_PROMOTION = "double-promotion"
+    EXCEPTION = "exception"
+    DUPLICATE = "duplicate"
+    NEEDLESS_FENCING = "needless-fencing"
+    LEAKED = "leaked"
+    STUCK = "stuck"
+    NO_FAILOVER = "no-failover"
+    UNMONITORED = "unmonitored"
+    UNWANTED_ACTION = "unwanted-action"
+    NEEDLESS_STOP = "needless-stop"
+
+
+class Oracle(Observer):
+    """The failures of one sequence, and the disruptions that its steps justify."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self.failures: dict[Harm, str] = {}
+        self.stoppable: set[tuple[str, str]] = set()
+        """The subjects that may be stopped or demoted, each with a node."""
+        self.fenceable: set[str] = set()
+        """The nodes that may be fenced until they next boot."""
+        self.requests: set[str] = set()
+        """The names of the steps that have stopped the tested resource or suspended management, until undone."""
+        self.has_faults = False
+        """Whether a fault has occurred, so that recovery may need a cleanup."""
+        site.cluster.observers.append(self)
+        site.services.on_begin = self._operation_begins
+        site.services.on_failure = self._operation_failed
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether the administrator has suspended management of the tested resource on all nodes."""
+        return bool(self.requests & {"maint", "rscmaint", "unmanage"})
+
+    def report(self, harm: Harm, text: str) -> None:
+        self.failures.setdefault(harm, text)
+        self._site.log(f"*** {harm}: {text}")
+
+    def allow_stop(self, subject: str, *nodes: str) -> None:
+        """Allow stops of a subject and its dependents on the given nodes, or on all nodes."""
+        for node in nodes or self._site.machines:
+            self.stoppable |= {(subject, node), (TAIL if subject == APP else subject, node)}
+
+    def allow_evacuation(self, node: str) -> None:
+        for subject in SUBJECTS:
+            self.allow_stop(subject, node)
+
+    def allow_fencing(self, node: str) -> None:
+        self.has_faults = True
+        self.fenceable.add(node)
+        self.allow_evacuation(node)
+
+    def on_power(self, machine: MachineView, reason: str) -> None:
+        if machine.powered:
+            if machine.name not in self._site.isolated:
+                self.fenceable.discard(machine.name)
+            return
+        is_guest = machine.name == REMOTE and self._site.cluster.remotes[REMOTE].launcher
+        if reason != POWER_CUT and not is_guest and not self._may_fence(machine.name):
+            self.report(Harm.NEEDLESS_FENCING, f"{machine.name} was reset: {reason}")
+        self.allow_fencing(machine.name)
+
+    def _may_fence(self, node: str) -> bool:
+        """Return whether a node has had a fault, or runs services that the cluster cannot stop in any other way."""
+        site = self._site
+        is_disconnected = node == REMOTE and "connstop" in self.requests
+        is_absent = not site.machines[node].wanted or not site.is_configured(node) or is_disconnected
+        return node in self.fenceable or (is_absent and bool(site.services.on(node)))
+
+    def _operation_failed(self, node: str, operation: Operation, code: int) -> None:
+        self._site.log(f"{node}: {operation.action} {operation.resource} fails with exit code {code}")
+        instance = self._site.services.find(node, operation)
+        if operation.action == "stop" and instance and "stop" in instance.failing and not instance.container:
+            self.allow_fencing(node)
+
+    def _operation_begins(self, node: str, operation: Operation) -> None:
+        action, service, subject = operation.action, service_of(operation), subject_of(operation.resource)
+        what = f"{action} of {operation.resource} (svc={service}) on {node}"
+        self._site.log(what)
+        here = self._site.services.find(node, operation)
+        others = [each for each in self._site.services.of(service) if each is not here]
+        if action == "start":
+            is_cloned = "CRM_meta_clone" in operation.meta
+            if rivals := [each for each in others if not (is_cloned and each.subject == subject)]:
+                self.report(Harm.DOUBLE_START, f"{what} beside {rivals}")
+            if subject == APP and "stop" in self.requests:
+                self.report(Harm.UNWANTED_ACTION, f"{what} although the administrator stopped the resource")
+        elif action == "promote" and here:
+            if rivals := [each for each in others if each.state == "promoted"]:
+                self.report(Harm.DOUBLE_PROMOTION, f"{what} beside {rivals}")
+        elif here and _interrupts(action, here) and not self._may_stop(here):
+            self.report(Harm.NEEDLESS_STOP, what)
+        if action != "monitor" and subject == APP and self.is_suspended and node not in self.fenceable:
+            self.report(Harm.UNWANTED_ACTION, f"{what} although the resource is not managed")
+
+    def _may_stop(self, instance: Instance) -> bool:
+        if (instance.subject, instance.node) in self.stoppable:
+            return True
+        if instance.subject == VM and self._may_fence(REMOTE):
+            return True  # A guest node is fenced by stopping its virtual machine.
+        machines = (each for each in self._site.services.instances if each.subject == VM)
+        return instance.node == REMOTE and any((VM, each.node) in self.stoppable for each in machines)
+
+
+def _interrupts(action: str, instance: Instance) -> bool:
+    return (action == "stop" and instance.state != "partial") or (action == "demote" and instance.state == "promoted")

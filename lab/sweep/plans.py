@@ -1,0 +1,119 @@
+"""The named sets of sequences."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from hashlib import blake2b
+from itertools import product
+from typing import NamedTuple
+
+from lab.sweep.setups import IDLE, KINDS, Setup
+from lab.sweep.steps import STEPS
+
+
+class Sequence(NamedTuple):
+    """A setup and the names of the steps that run on it."""
+
+    setup: Setup
+    steps: tuple[str, ...]
+
+    @classmethod
+    def parse(cls, text: str) -> Sequence:
+        """Parse `KIND MOMENT STEP...`. Raise ValueError for an unknown word."""
+        kind, moment, *steps = text.split()
+        if unknown := [step for step in steps if step not in STEPS]:
+            raise ValueError(f"there is no step '{unknown[0]}': use one of {', '.join(STEPS)}")
+        return cls(Setup.parse(kind, moment), tuple(steps))
+
+    def __str__(self) -> str:
+        return " ".join((str(self.setup), *self.steps))
+
+
+_IDLE = [Setup.parse(label, IDLE) for label in (*KINDS, "primitive@corosync", "primitive@two", "primitive@dc")]
+_SLOW = [
+    Setup.parse(kind, moment)
+    for kind, moments in (
+        ("primitive", ("start", "stop", "probe")),
+        ("promotable", ("promote", "demote")),
+        ("migratable", ("migrate_to", "migrate_from")),
+    )
+    for moment in moments
+]
+
+_SUSPEND = ("maint", "nodemaint", "rscmaint", "unmanage")
+_LOSE = ("nodestop", "restrestart", "power", "cut", "hang", "connstop", "carrierstop")
+_ERASE = (
+    "cleanup-app", "refresh", "rename", "delete", "delete create2", "refresh rename", "agent", "readdress", "swap",
+    "unwrap", "nodedelete", "conndelete", "restore", "erase-state", "erase-lrm", "erase-node",
+)  # fmt: skip
+
+_FINDINGS = (
+    # A node is deleted while it may run the service.
+    "primitive idle nofence hang nodedelete",
+    "primitive idle maint nodestop nodedelete",
+    "promotable idle maint nodestop nodedelete",
+    # A refresh erases the history of a service that a stopped member left running.
+    "primitive idle maint nodestop refresh rename",
+    "primitive idle maint nodestop refresh power",
+    # The service is moved by hand during maintenance.
+    "primitive idle maint handmove",
+    "promotable idle maint handmove",
+    # The agent changes while the primary's node is in maintenance.
+    "promotable idle nodemaint agent move",
+    # A cleanup erases a failed resource on a disconnected remote node.
+    "remote idle unmanage failmonitor refresh connstop cleanup",
+    # A resource is deleted and cleaned up during its start or promotion.
+    "primitive start delete cleanup-app",
+    "promotable promote delete cleanup-app",
+    # A resource loses its identity during a live migration.
+    "migratable migrate_to rename",
+    "migratable migrate_to delete",
+    "migratable migrate_to readdress",
+    # Maintenance ends after a remote node's daemon was stopped or restarted.
+    "remote idle stop maint nodestop",
+    "remote idle nodemaint noderestart",
+    # A stopped or unmanaged parent is dissolved.
+    "group idle stop unwrap",
+    "promotable idle rscmaint unwrap",
+    # A service passes to another resource.
+    "primitive idle swap",
+    "group idle passon",
+)
+_SAMPLED_PAIRS, _SAMPLED_SUSPENDED = 200, 100
+
+
+def pairs() -> list[Sequence]:
+    """Return every step and every ordered pair of steps, for each setup."""
+    names = [name for name in STEPS if name != "wait"]
+    return [Sequence(setup, steps) for setup in (*_IDLE, *_SLOW) for n in (1, 2) for steps in product(names, repeat=n)]
+
+
+def suspended() -> list[Sequence]:
+    """Return the sequences that suspend management, lose the node, and erase or rename. The epilogue resumes."""
+    return [
+        Sequence(setup, (suspend, lose, *erase.split()))
+        for setup, suspend, lose, erase in product(_IDLE, _SUSPEND, _LOSE, _ERASE)
+    ]
+
+
+def findings() -> list[Sequence]:
+    """Return the sequences that have exposed defects."""
+    return [Sequence.parse(text) for text in _FINDINGS]
+
+
+def sample() -> list[Sequence]:
+    """Return the findings, a move for each setup, and a fixed selection from the two large plans."""
+    return [
+        *findings(),
+        *(Sequence(setup, ("move",)) for setup in (*_IDLE, *_SLOW)),
+        *sorted(pairs(), key=shuffled)[:_SAMPLED_PAIRS],
+        *sorted(suspended(), key=shuffled)[:_SAMPLED_SUSPENDED],
+    ]
+
+
+def shuffled(sequence: Sequence) -> bytes:
+    """Return a sort key for a pseudo-random order that does not change when other sequences are added."""
+    return blake2b(str(sequence).encode(), digest_size=8).digest()
+
+
+PLANS: dict[str, Callable[[], list[Sequence]]] = {plan.__name__: plan for plan in (pairs, suspended, findings, sample)}
