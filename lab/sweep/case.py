@@ -9,7 +9,7 @@ from lab.sweep.oracle import Oracle
 from lab.sweep.setups import APP, IDLE, OTHER, PARENT, REMOTE, RENAMED, Setup
 from lab.sweep.site import Site
 
-SLOW_MS = 25_000
+SLOW_MS = 12_000
 
 
 class Case:

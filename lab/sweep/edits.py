@@ -9,7 +9,7 @@ from cib.requests import Request
 from lab.sweep.case import Case
 from lab.sweep.setups import APP, OTHER
 
-_SLOW_STOP_MS = 8_000
+_SLOW_STOP_MS = 4_000
 
 
 def create(name: str, case: Case) -> bool:

@@ -62,9 +62,7 @@ def _repair(site: Site) -> None:
     site.services.failing_starts.clear()
     for instance in site.services.instances:
         instance.failing.clear()
-    if site.isolated:
-        site.isolated.clear()
-        site.cluster.network.heal()
+    site.reconnect()
     site.cluster.power.restore()
     for machine in site.machines.values():
         machine.resume()

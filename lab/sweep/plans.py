@@ -40,11 +40,20 @@ _SLOW = [
     for moment in moments
 ]
 
+_VARIATIONS = {
+    "cleanup": "cleanup-app", "refresh-app": "refresh", "refresh-host": "refresh", "param": "readdress",
+    "passon": "swap", "restart": "stop", "rscmaint": "unmanage", "crash": "failmonitor", "fence": "power",
+    "cut": "hang", "crmd": "dccrmd", "restrestart": "allrestart", "erase-state": "erase-lrm",
+}  # fmt: skip
+"""The steps that `pairs` combines only on an idle primitive, each with the step that represents it elsewhere."""
+_MEMBERSHIP = {"nodestop", "sparestop", "noderestart", "allrestart", "power", "dcloss", "hang", "dccrmd", "erase-node"}
+"""The steps whose effect depends on the stack, the number of members or the location of the DC."""
+
 _SUSPEND = ("maint", "nodemaint", "rscmaint", "unmanage")
 _LOSE = ("nodestop", "restrestart", "power", "cut", "hang", "connstop", "carrierstop")
 _ERASE = (
     "cleanup-app", "refresh", "rename", "delete", "delete create2", "refresh rename", "agent", "readdress", "swap",
-    "unwrap", "nodedelete", "conndelete", "restore", "erase-state", "erase-lrm", "erase-node",
+    "unwrap", "unbundle", "nodedelete", "conndelete", "restore", "erase-state", "erase-lrm", "erase-node",
 )  # fmt: skip
 
 _FINDINGS = (
@@ -57,7 +66,6 @@ _FINDINGS = (
     "primitive idle maint nodestop refresh power",
     # The service is moved by hand during maintenance.
     "primitive idle maint handmove",
-    "promotable idle maint handmove",
     # The agent changes while the primary's node is in maintenance.
     "promotable idle nodemaint agent move",
     # A cleanup erases a failed resource on a disconnected remote node.
@@ -83,6 +91,19 @@ _SAMPLED_PAIRS, _SAMPLED_SUSPENDED = 200, 100
 
 
 def pairs() -> list[Sequence]:
+    """Return every step and every ordered pair of steps, without repeating similar pairs on each setup."""
+    return [each for each in exhaustive() if len(each.steps) == 1 or _is_distinctive(each)]
+
+
+def _is_distinctive(pair: Sequence) -> bool:
+    if pair.setup == Setup("primitive", "", IDLE):
+        return True
+    if pair.setup.variant and _MEMBERSHIP.isdisjoint(pair.steps):
+        return False
+    return not any(step in _VARIATIONS for step in pair.steps)
+
+
+def exhaustive() -> list[Sequence]:
     """Return every step and every ordered pair of steps, for each setup."""
     names = [name for name in STEPS if name != "wait"]
     return [Sequence(setup, steps) for setup in (*_IDLE, *_SLOW) for n in (1, 2) for steps in product(names, repeat=n)]
@@ -116,4 +137,6 @@ def shuffled(sequence: Sequence) -> bytes:
     return blake2b(str(sequence).encode(), digest_size=8).digest()
 
 
-PLANS: dict[str, Callable[[], list[Sequence]]] = {plan.__name__: plan for plan in (pairs, suspended, findings, sample)}
+PLANS: dict[str, Callable[[], list[Sequence]]] = {
+    plan.__name__: plan for plan in (pairs, exhaustive, suspended, findings, sample)
+}

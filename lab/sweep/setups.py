@@ -10,7 +10,7 @@ PARENT = "parent"
 """The group, clone or bundle that contains the resource under test."""
 REMOTE = "r1"
 """The remote or guest node."""
-MONITOR_MS = 10_000
+MONITOR_MS = 4_000
 IDLE = "idle"
 
 KINDS = ("primitive", "group", "promotable", "dependent", "migratable", "remote", "guest", "bundle")
@@ -81,9 +81,9 @@ class Setup:
         """Return the configuration lines that do not depend on the resource under test."""
         lines = ["rsc_defaults resource-stickiness=100", "op_defaults timeout=60s", _primitive(OTHER, "O")]
         if self.kind == "remote":
-            lines.append(f"primitive {REMOTE} ocf:pacemaker:remote op monitor interval=30s op start timeout=15s")
+            lines.append(f"primitive {REMOTE} ocf:pacemaker:remote op monitor interval=30s op start timeout=8s")
         elif self.kind == "guest":
-            lines.append(f"{_primitive(VM, 'V')} meta remote-node={REMOTE} remote-connect-timeout=15s")
+            lines.append(f"{_primitive(VM, 'V')} meta remote-node={REMOTE} remote-connect-timeout=8s")
         return lines
 
     def definition(self, name: str) -> list[str]:

@@ -23,9 +23,10 @@ from lab.sweep.agents import PROVIDER, Agents, Services
 from lab.sweep.setups import REMOTE, VM, Setup
 from pengine.graph import PSEUDO_EVENT
 
-DEADTIME_MS = 9_000
+DEADTIME_MS = 4_500
+"""Short, because idle time is not free: the DC contacts every member once a second."""
 _POLL_MS = 250
-_SETTLE_MS = 45_000
+_SETTLE_MS = 30_000
 _SCHEDULES_MAX = 400
 
 
@@ -64,6 +65,14 @@ class Site(Observer):
 
     def on_power(self, machine: MachineView, reason: str) -> None:
         self.log(f"{machine.name}: power {f'off ({reason})' if reason else 'on'}")
+        if machine.name == REMOTE and self.cluster.remotes[REMOTE].launcher:
+            self.reconnect()  # A guest gets a new network interface when it restarts.
+
+    def reconnect(self) -> None:
+        """End the isolation of all nodes."""
+        if self.isolated:
+            self.isolated.clear()
+            self.cluster.network.heal()
 
     def on_schedule(self, node: str, answer: Scheduled) -> None:
         self._schedules += 1
@@ -133,13 +142,13 @@ def _make_cluster(setup: Setup) -> Infrastructure:
         keepalive_ms=DEADTIME_MS // 3,
         warntime_ms=DEADTIME_MS * 2 // 3,
         deadtime_ms=DEADTIME_MS,
-        initdead_ms=2 * DEADTIME_MS,
+        initdead_ms=4 * DEADTIME_MS,
         remotes=(REMOTE,) if setup.connection else (),
         is_known_safe=False,
     )
     cluster: Infrastructure
     if setup.variant == "corosync":
-        conf = CorosyncConf((1, 2, 3), token_ms=DEADTIME_MS // 3)
+        conf = CorosyncConf((1, 2, 3), token_ms=2000)
         cluster = CorosyncCluster(world, replace(scenario, corosync=conf), setup.first_cib())
         cluster.group_watch = UNCHECKED
     else:

@@ -13,7 +13,7 @@ from lab.sweep.case import Case
 from lab.sweep.setups import APP, IDLE, OTHER, RENAMED, VM
 
 Action = Callable[[Case], bool]
-_PACE_MS = 1500
+_PACE_MS = 1000
 _RESOURCE_STATE = ("stop", "rscmaint", "unmanage")
 
 
@@ -60,6 +60,15 @@ def _has_parent(case: Case) -> bool:
     return case.top != case.name
 
 
+def _is_bundled(case: Case) -> bool:
+    return case.setup.kind == "bundle" and _has_parent(case)
+
+
+def _can_dissolve(case: Case) -> bool:
+    """Exclude a bundle, which is deleted with its primitive, and a clone whose dependent could never run again."""
+    return case.setup.kind not in ("bundle", "dependent") and _has_parent(case)
+
+
 STEPS = {
     # Management
     "maint": Step("maintenance on", lasts=True),
@@ -91,7 +100,8 @@ STEPS = {
     "create2": Step(partial(edits.create, RENAMED)),
     "group": Step("configure group wrap {name}", applies=lambda case: not _has_parent(case)),
     "clone": Step("configure clone copies {top}", applies=lambda case: not case.setup.is_promotable),
-    "unwrap": Step("configure delete {top}", applies=_has_parent, stops=(APP,), insists=True),
+    "unwrap": Step("configure delete {top}", applies=_can_dissolve, stops=(APP,), insists=True),
+    "unbundle": Step("configure delete {top}", applies=_is_bundled, stops=(APP,), undoes=_RESOURCE_STATE, insists=True),
     "conndelete": Step(
         "configure delete {connection}", applies=_has_connection, stops=(VM,), evacuates=True, insists=True
     ),
