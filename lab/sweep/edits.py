@@ -60,6 +60,8 @@ def erase(path: str, case: Case) -> bool:
 
 def resume(case: Case) -> bool:
     """End every form of maintenance that the configuration contains."""
+    if not case.site.has_quorum():
+        return False
     case.oracle.requests -= {"maint", "nodemaint", "rscmaint", "unmanage"}
     commands = [
         *(f"maintenance off {name}" for name in _marked(case, "resources", "maintenance", "true")),
@@ -72,7 +74,7 @@ def resume(case: Case) -> bool:
 
 def enable(case: Case) -> bool:
     """Start all stopped resources, and bring all nodes out of standby."""
-    case.oracle.requests -= {"stop", "connstop", "standby"}
+    case.oracle.requests -= {"stop", "demote", "connstop", "standby"}
     commands = [
         *(f"node online {name}" for name in _marked(case, "nodes", "standby", "on", "true")),
         *(f"resource start {name}" for name in _marked(case, "resources", "target-role", "Stopped", "Unpromoted")),

@@ -8,7 +8,7 @@ from lab.sweep.oracle import POWER_CUT, SUBJECTS
 from lab.sweep.setups import APP, IDLE, MONITOR_MS, REMOTE, VM
 from lab.sweep.site import DEADTIME_MS
 
-_SHUTDOWN_MS = 60_000
+_SHUTDOWN_MS = 30_000
 
 
 def stop_node(case: Case, machine: SimulatedMachine) -> bool:
@@ -39,14 +39,16 @@ def restart_without(case: Case, machine: SimulatedMachine) -> bool:
 def _restart(case: Case, stopped: list[SimulatedMachine], started: list[SimulatedMachine]) -> bool:
     if not [each for each in stopped if stop_node(case, each)]:
         return False
-    case.site.run_until(lambda: not any(each.processes() for each in stopped), _SHUTDOWN_MS)
+    case.site.run_until(
+        lambda: not any(each.messaging or each.controller or each.executor for each in stopped), _SHUTDOWN_MS
+    )
     if not case.site.reachable_members():
         for machine in case.site.machines.values():
             if not machine.wanted and machine not in started:
                 case.oracle.allow_fencing(machine.name)  # Startup fencing.
     for machine in started:
         machine.start_messaging()
-    case.site.run_until(case.site.cluster.dc, _SHUTDOWN_MS)
+    case.site.run_until(case.site.has_quorum, 5 * DEADTIME_MS)
     return True
 
 

@@ -12,7 +12,7 @@ from lab.simulator.observer import Observer
 from lab.sweep.agents import Instance, service_of
 from lab.sweep.setups import APP, OTHER, REMOTE, TAIL, VM, subject_of
 from lab.sweep.site import Site
-from lrmd.messages import Operation
+from lrmd.messages import Operation, inner_name
 
 POWER_CUT = "power cut"
 SUBJECTS = (APP, TAIL, OTHER, VM)
@@ -43,7 +43,8 @@ class Oracle(Observer):
         self.stoppable: set[tuple[str, str]] = set()
         """The subjects that may be stopped or demoted, each with a node."""
         self.fenceable: set[str] = set()
-        """The nodes that may be fenced until they next boot."""
+        """The nodes that have had a fault. Each may be reset once."""
+        self._fenced: set[str] = set()
         self.requests: set[str] = set()
         """The names of the steps that have stopped the tested resource or suspended management, until undone."""
         self.has_faults = False
@@ -77,12 +78,15 @@ class Oracle(Observer):
 
     def on_power(self, machine: MachineView, reason: str) -> None:
         if machine.powered:
-            if machine.name not in self._site.isolated:
+            if machine.name in self._fenced - self._site.isolated:
+                self._fenced.discard(machine.name)
                 self.fenceable.discard(machine.name)
             return
         is_guest = machine.name == REMOTE and self._site.cluster.remotes[REMOTE].launcher
         if reason != POWER_CUT and not is_guest and not self._may_fence(machine.name):
             self.report(Harm.NEEDLESS_FENCING, f"{machine.name} was reset: {reason}")
+        if reason != POWER_CUT:
+            self._fenced.add(machine.name)
         self.allow_fencing(machine.name)
 
     def _may_fence(self, node: str) -> bool:
@@ -115,8 +119,15 @@ class Oracle(Observer):
                 self.report(Harm.DOUBLE_PROMOTION, f"{what} beside {rivals}")
         elif here and _interrupts(action, here) and not self._may_stop(here):
             self.report(Harm.NEEDLESS_STOP, what)
-        if action != "monitor" and subject == APP and self.is_suspended and node not in self.fenceable:
+        if action != "monitor" and self._is_unmanaged(operation) and node not in self.fenceable:
             self.report(Harm.UNWANTED_ACTION, f"{what} although the resource is not managed")
+
+    def _is_unmanaged(self, operation: Operation) -> bool:
+        """Return whether the operation's resource is suspended. A removed resource has lost its meta attributes."""
+        name = inner_name(operation.resource)[0]
+        if subject_of(name) != APP or not self.is_suspended:
+            return False
+        return "maint" in self.requests or bool(self._site.select(f"resources//primitive[@id='{name}']"))
 
     def _may_stop(self, instance: Instance) -> bool:
         if (instance.subject, instance.node) in self.stoppable:

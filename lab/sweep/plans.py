@@ -44,6 +44,7 @@ _VARIATIONS = {
     "cleanup": "cleanup-app", "refresh-app": "refresh", "refresh-host": "refresh", "param": "readdress",
     "passon": "swap", "restart": "stop", "rscmaint": "unmanage", "crash": "failmonitor", "fence": "power",
     "cut": "hang", "crmd": "dccrmd", "restrestart": "allrestart", "erase-state": "erase-lrm",
+    "relocate": "move", "demote": "move",
 }  # fmt: skip
 """The steps that `pairs` combines only on an idle primitive, each with the step that represents it elsewhere."""
 _MEMBERSHIP = {"nodestop", "sparestop", "noderestart", "allrestart", "power", "dcloss", "hang", "dccrmd", "erase-node"}

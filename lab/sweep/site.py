@@ -111,6 +111,10 @@ class Site(Observer):
         states = (each.controller_state() if each.executor else None for each in members)
         return all(state and state.idle and state.dc and len(state.members) == len(members) for state in states)
 
+    def has_quorum(self) -> bool:
+        console = self.console()
+        return bool(console and console.state and console.state.dc and console.state.quorate)
+
     def actions_in_progress(self) -> set[str]:
         """Return the actions that agents are executing, except recurring monitors."""
         runs = (run for each in self.machines.values() for run in each.resources.executions.values())

@@ -82,6 +82,14 @@ STEPS = {
     "enable": Step(edits.enable, ("resource start", "node online")),
     "restart": Step("resource restart {top}", stops=(APP,), undoes=("stop",)),
     "move": Step(lambda case: case.move(case.spare), ("configure location",)),
+    "relocate": Step("resource move {top} {spare}", stops=(APP,)),
+    "demote": Step(
+        "resource demote {top}",
+        applies=lambda case: case.setup.is_promotable,
+        lasts=True,
+        stops=(APP,),
+        undoes=("stop",),
+    ),
     # History
     "cleanup": Step("resource cleanup"),
     "cleanup-app": Step(f"resource cleanup {APP}"),
@@ -96,7 +104,7 @@ STEPS = {
     "agent": Step(edits.change_agent, ("configure load",), stops=(APP,)),
     "rename": Step("configure rename {name} {new}", stops=(APP,), undoes=("rscmaint", "unmanage"), insists=True),
     "delete": Step("configure delete {name}", stops=(APP,), undoes=_RESOURCE_STATE, insists=True),
-    "create": Step(partial(edits.create, APP)),
+    "create": Step(partial(edits.create, APP), ("configure primitive", "configure bundle")),
     "create2": Step(partial(edits.create, RENAMED)),
     "group": Step("configure group wrap {name}", applies=lambda case: not _has_parent(case)),
     "clone": Step("configure clone copies {top}", applies=lambda case: not case.setup.is_promotable),
