@@ -449,13 +449,15 @@ def _delete(call: ToolCall, backend: Backend) -> int:
     if not kind:
         raise UsageError("Must supply the resource's type with -t: primitive, group, clone or bundle")
 
-    def change(copy: WorkingCopy) -> None:
+    def change(copy: WorkingCopy) -> list[str]:
         element = find_resource_for_tool(copy, name)
         if tag_of(element) != kind:
             raise ActionError(exit_codes.USAGE, f"'{name}' is a {tag_of(element)}, not a {kind}")
         copy.delete([name], call.given.has("force"))
+        return copy.notices
 
-    edit(backend, change, call.given.has("force"))
+    for notice in edit(backend, change, call.given.has("force")):
+        call.warn(notice)
     return exit_codes.OK
 
 

@@ -215,7 +215,9 @@ class UndeclaredValues:
         """
         found = []
         for name in self._departed(value.holder[1]):
-            if value.name in values_of([self._old_nesting[name]], "meta_attributes"):
+            path = (*self._old_nesting.containers(name), name)
+            nearer = [self._old_nesting[each] for each in path[path.index(value.holder[1]) + 1 :]]
+            if value.name in values_of(nearer, "meta_attributes"):
                 continue
             if self._is_contradicted((*self._nesting.containers(name), name), value):
                 self._report(self.lost, value, ("resource", name))

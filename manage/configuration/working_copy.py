@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import cached_property, partial
 
 from msgspec import Struct, field
@@ -21,12 +21,13 @@ from manage.configuration.delete_objects import remove_object
 from manage.configuration.dotted_attribute_paths import find_value
 from manage.configuration.group_members import set_members
 from manage.configuration.id_index import NameIndex
+from manage.configuration.inherited_state import InheritedState
 from manage.configuration.legacy_options import upgrade_legacy_options
 from manage.configuration.masked_secrets import unmask
 from manage.configuration.merge_options import merge
 from manage.configuration.property_synonyms import assigned_properties, update_synonyms
 from manage.configuration.raw_xml import put_raw
-from manage.configuration.reference_updates import ObjectScope, ReferenceUpdater, pattern_changes
+from manage.configuration.reference_updates import FullScope, ObjectScope, ReferenceUpdater, pattern_changes
 from manage.configuration.resource_references import constraints_of, rename_references
 from manage.configuration.sections import (
     RESOURCES,
@@ -261,10 +262,20 @@ class WorkingCopy:
     def updating_references(
         self, *, may_add: bool = True, equips: bool = False, scope: ObjectScope | None = None
     ) -> Iterator[None]:
-        """After the enclosed block, update references to resources that moved into or out of groups and clones."""
+        """After the enclosed block, update references to resources that moved into or out of groups and clones.
+
+        These resources also keep the stopped, unmanaged or maintenance state that they inherited.
+        """
         following = ReferenceUpdater(self.document, scope, may_add=may_add, equips=equips)
-        yield
+        with self._preserving_state(scope or FullScope(self.document), may_add=may_add):
+            yield
         self.notices += following.update_references()
+
+    @contextmanager
+    def _preserving_state(self, scope: FullScope | ObjectScope, *, may_add: bool = True) -> Iterator[None]:
+        state = InheritedState(self, scope.nesting, may_add=may_add)
+        yield
+        self.notices += state.preserve()
 
     def replace_configuration(self, configuration: Element) -> None:
         """Replace the whole configuration with the given detached element."""
@@ -318,7 +329,8 @@ class WorkingCopy:
         )
         around = ObjectScope(self.index, thing.id, _members_of(thing), _named_by(thing)) if is_new else None
         if around is not None and not around.may_need_update():
-            return self._put(thing, update)
+            with self._preserving_state(around) if _members_of(thing) else nullcontext():
+                return self._put(thing, update)
         with self.updating_references(scope=around):
             return self._put(thing, update)
 
