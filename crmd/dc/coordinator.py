@@ -665,6 +665,8 @@ class Coordinator:
             self._outbox.note("notice", "transition.begins", text, transition=number, actions=actions)
             self._outbox.put(KeepInput(number, "input"))
         if busy:
+            if planned.recheck_at is not None:  # A ticket can expire before a slow operation has finished.
+                self._set_recheck_timer(planned, now)
             self._outbox.put(Happened(FsaInput.GRAPH))
         else:
             self._outbox.put(Happened(FsaInput.NOTHING_TO_DO))
@@ -723,8 +725,10 @@ class Coordinator:
                     requests,
                     force=True,
                 )
+        self._set_recheck_timer(self.execution.graph, now)
+
+    def _set_recheck_timer(self, graph: Graph | None, now: Milliseconds) -> None:
         wait = self._cib.options().cluster_recheck_interval_ms
-        graph = self.execution.graph
         if graph is not None and graph.recheck_at is not None:
             until = graph.recheck_at * 1000 - (now + self._offset_ms)
             wait = min(wait, max(RECHECK_MIN_MS, until)) if wait else max(RECHECK_MIN_MS, until)
