@@ -5,7 +5,7 @@ settled if it needs no actions and produces no notices. The next run skips it un
 
 - Its resources, constraints and histories are compared by identity, which `ClusterState.apply` preserves. Its fail
   counts and promotion scores are compared by value.
-- A change of options, defaults, tags, tickets, configured nodes or quorum forces a full run.
+- A change of options, defaults, tags, tickets, configured nodes or quorum forces a full run. So does a ticket's expiry.
 - Node states are compared as the run computes them. If nodes have only become unavailable, unaffected components are
   still skipped.
 - If node load decided its placement, all other resources must be placed as before.
@@ -40,6 +40,7 @@ from pengine.status.cluster import read_cluster
 from pengine.working_set.cluster_model import Cluster
 from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.skipped_resources import SkippedResources
+from pengine.working_set.ticket_expiry import expired_tickets
 
 _TRIES = 4
 """The maximum number of partial runs before a full run.
@@ -63,6 +64,7 @@ class IncrementalScheduler:
         self._settled: dict[str, SettledComponent] = {}
         self._nodes: list[NodeFacts] = []
         self._taken: dict[str, dict[int, int]] = {}
+        self._expired: list[str] = []
 
     @property
     def components(self) -> Components:
@@ -88,12 +90,13 @@ class IncrementalScheduler:
             components = Components(state)
         assert components is not None
         awake: set[str] | None = None
-        if last is not None and before is not None:
+        expired = expired_tickets(state, now)
+        if last is not None and before is not None and expired == self._expired:
             awake = self._components_to_schedule(before, components, last, state)
         outcome = self._decide_part(state, now, components, awake) if awake is not None else None
         if outcome is None:
             outcome = self._decide_all(state, now, components)
-        self._last, self._components = state, components
+        self._last, self._components, self._expired = state, components, expired
         return outcome
 
     def _decide_all(self, state: ClusterState, now: int, components: Components) -> Outcome:

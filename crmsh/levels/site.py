@@ -6,6 +6,7 @@ import shlex
 import time
 
 from cib.tree.xml import Element
+from cib.values.ticket_leases import lease_end
 from crmsh.levels.autocommit import FORCE_WORDS
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from manage.actions.tickets import change_ticket, delete_ticket_state
@@ -33,13 +34,15 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
     root = session.read_cib()
     if verb in ("show", "time"):
         found = _known(root, name)
+        expires = lease_end(found.attributes)
+        expired = expires is not None and expires <= time.time()
         if verb == "show":
-            text = f"ticket {name} is {'granted' if found.granted else 'revoked'}"
+            text = f"ticket {name} is {'expired' if expired else 'granted' if found.granted else 'revoked'}"
         elif found.last_granted is None:
             raise CommandError(f"ticket '{name}' was never granted to this site")
         else:
             text = f"ticket {name} last time granted on {time.ctime(found.last_granted)}"
-        session.report(TicketView(name, found.granted, found.standby, found.last_granted), text)
+        session.report(TicketView(name, found.granted, found.standby, found.last_granted, expires, expired), text)
         return
     force = (
         session.force

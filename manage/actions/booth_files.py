@@ -26,8 +26,11 @@ _TICKET = """\
 ticket = "{}"
     expire = 600
     # A site that loses the ticket has this many seconds to stop its resources.
-    acquire-after = 60
+    acquire-after = {}
 """
+_ACQUIRE_AFTER_S = 180
+"""Allows for slow fencing. With SBD and fencing delays, a fencing can take more than two minutes."""
+_RELEASED_ACQUIRE_AFTER_S = 60
 
 
 class BoothFiles(Struct, frozen=True):
@@ -48,14 +51,24 @@ class BoothFiles(Struct, frozen=True):
         return {**self.keys, CONF: self.conf}
 
 
-def create(sites: Iterable[str], arbitrators: Iterable[str], tickets: Iterable[str]) -> BoothFiles:
-    """Return the files of a new geo cluster. An existing key is kept, because other sites may already use it."""
+def create(sites: Iterable[str], arbitrators: Iterable[str], tickets: Sequence[str]) -> BoothFiles:
+    """Return the files of a new geo cluster.
+
+    An existing key is kept, because other sites may already use it. So is the configuration that release 1.0.0 created
+    from the same arguments.
+    """
     settings = [("transport", "UDP"), ("port", "9929"), ("authfile", KEY)]
     settings += [*(("site", each) for each in sites), *(("arbitrator", each) for each in arbitrators)]
     text = "# This file must be the same on all nodes of all sites, and on the arbitrator. See boothd(8).\n"
-    text += "".join(f'{name} = "{value}"\n' for name, value in settings) + "".join(map(_TICKET.format, tickets))
+    text += "".join(f'{name} = "{value}"\n' for name, value in settings)
+    conf, released = (
+        (text + "".join(_TICKET.format(ticket, wait) for ticket in tickets)).encode()
+        for wait in (_ACQUIRE_AFTER_S, _RELEASED_ACQUIRE_AFTER_S)
+    )
+    if Path(CONF).exists() and read_whole(CONF, _BYTES_MAX) == released:
+        conf = released
     key = read_whole(KEY, _BYTES_MAX) if Path(KEY).exists() else secrets.token_urlsafe(45).encode()
-    return BoothFiles(text.encode(), {KEY: key})
+    return BoothFiles(conf, {KEY: key})
 
 
 def fetch(logins: SshLogins, login: Login) -> BoothFiles:

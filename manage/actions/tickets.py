@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import shlex
+import time
 
 from cib.requests import Request
 from cib.tree.xml import Element, is_attribute_name
+from cib.values.ticket_leases import EXPIRES, LEASE
 from ipc import exit_codes
+from manage.actions.booth_leases import is_lease
 from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend, BackendError
 from manage.tickets import TicketAttributes, change, removal, states, tickets
@@ -18,7 +21,7 @@ def change_ticket(
     """Set the attributes in `wanted` on a geo-cluster ticket, and delete those in `removed`.
 
     `root` is the current CIB. Granting or revoking the ticket raises ActionError unless `force` is set, because this
-    cluster cannot check which other site holds it.
+    cluster cannot check which other site holds it. Only a grant by booth is limited in time.
     """
     for attribute in wanted:
         if not is_attribute_name(attribute):
@@ -29,6 +32,10 @@ def change_ticket(
             raise _forbidden(_granting(name))
         if "granted" in wanted or "granted" in removed:
             raise _forbidden(_revoking(name))
+    if is_lease(name, wanted, time.time()):
+        wanted = {**wanted, LEASE: wanted[EXPIRES]}
+    elif "granted" in wanted:
+        removed = [*removed, LEASE]
     _apply(backend, [change(root, name, wanted, removed)])
 
 

@@ -6,6 +6,7 @@ from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
 from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id, fail_count_name, last_failure_name
 from cib.values.scalars import node_name_key
+from cib.values.ticket_leases import LEASE
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
 from manage.common.tool_error import Failure
@@ -148,7 +149,8 @@ class _Injector:
         if ticket is None:
             ticket = add_element(tickets, "ticket_state", id=name)
         attribute, value = _TICKET_STATES[modification.action]
-        self._status.update(ticket, {attribute: value})
+        ends_lease = attribute == "granted" and LEASE in ticket.attrib
+        self._status.update(ticket, {attribute: value, **({LEASE: ""} if ends_lease else {})})
 
     def _inject_result(self, result: OperationFailure) -> None:
         resource = self._find_resource(result.resource)

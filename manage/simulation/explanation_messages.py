@@ -57,6 +57,14 @@ _OBSTACLES = {
         "ticket {subject} is not granted here (constraint {constraint})",
         "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
     ),
+    "ticket-expired": (
+        "ticket {subject} has expired because booth did not renew it (constraint {constraint})",
+        "Check that booth is running at this site [booth list]",
+    ),
+    "ticket-booth-stopped": (
+        "ticket {subject} has expired because booth is stopped (constraint {constraint})",
+        "Start booth [crm resource start|{detail}]",
+    ),
     "ticket-standby": (
         "ticket {subject} is in standby (constraint {constraint})",
         "Unless the ticket is being moved to another site, activate it [crm site ticket|activate|{subject}]",

@@ -35,6 +35,7 @@ from manage.status.resource_health_checks import (
 )
 from manage.status.service_health_checks import about_services, about_troubled, exclude_recovering
 from manage.status.stopped_resources import StoppedResources, listed, stopped_by_cause
+from manage.status.ticket_health_checks import about_tickets
 
 ALL_RUN, FENCED = "all enabled resources are running", "fencing is enabled"
 _PASSED = {
@@ -77,6 +78,7 @@ def findings(
         *about_nodes(status, attempts, {*cut_off, *_refused(live)}),
         *about_quorum(status, idle, cut_off),
         *about_services(status, idle, is_fencing_stuck=_is_fencing_stuck(status, attempts)),
+        *about_tickets(status),
         *about_resources(status, idle),
         *about_failures(status, idle),
         *about_fenced_nodes(status),

@@ -325,6 +325,10 @@ class TicketView(Struct):
     granted: bool
     standby: bool
     last_granted: int | None
+    expires: int | None = None
+    """When the ticket expires unless booth renews it, in seconds since the epoch. Null if it has no time limit."""
+    expired: bool = False
+    """Whether the cluster treats the ticket as lost, although `granted` is still true."""
 
 
 class FencingView(Struct):

@@ -14,6 +14,7 @@ from manage.status.stopped_resources import StoppedResources
 _COVERED_BY = {
     "no-quorum": {"quorum.lost", "quorum.partitioned"},
     "fencing-disabled": {"fencing.disabled"},
+    "ticket-expired": {"tickets.expired"},
 }
 """For a notice's code, the codes of the findings that report the same condition."""
 

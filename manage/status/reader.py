@@ -49,6 +49,7 @@ from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.nodes import find_node, health_state, is_connecting
 from pengine.working_set.operation_settings import find_action_operation, operation_meta
 from pengine.working_set.resources import parameters_on
+from pengine.working_set.ticket_expiry import expired_tickets, lease_ends
 
 if TYPE_CHECKING:
     from pengine.explain import ban_reasons
@@ -512,10 +513,12 @@ class StatusReader:
 
     def _tickets(self) -> list[TicketView]:
         found: list[TicketView] = []
+        ends, expired = lease_ends(self._state), expired_tickets(self._state, self._now)
         for ticket in self._state.tickets:
             granted = ticket.attributes.get("last-granted", "")
+            since = int(granted) if is_number(granted) else None
             found.append(
-                TicketView(ticket.id, ticket.granted, ticket.standby, int(granted) if is_number(granted) else None)
+                TicketView(ticket.id, ticket.granted, ticket.standby, since, ends.get(ticket.id), ticket.id in expired)
             )
         return found
 

@@ -335,7 +335,7 @@ def ticket_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
         state = "granted" if ticket.granted else "revoked"
         standby = " [standby]" if ticket.standby else ""
         granted = f" last-granted='{format_timestamp(ticket.last_granted)}'" if ticket.last_granted is not None else ""
-        items.append(Item(f"{ticket.id}\t{state}{standby}{granted}"))
+        items.append(Item(f"{ticket.id}\t{state}{standby}{granted}{' [expired]' if ticket.expired else ''}"))
     return [Block("Tickets", items)]
 
 

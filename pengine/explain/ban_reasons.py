@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from cib.values.attribute_names import base_name
 from cib.values.scalars import MINUS_INFINITY
-from pengine.constants import ABSENT, IN_GRAPH, MULTIPLE_BLOCK, PROMOTED, ROLE_NAMES, UNKNOWN
+from cib.values.ticket_leases import BOOTH_AGENT
+from pengine.constants import ABSENT, IN_GRAPH, MULTIPLE_BLOCK, PROMOTED, ROLE_NAMES, STOPPED, UNKNOWN
 from pengine.document.cluster_state import HistoryEntry
 from pengine.explain.explanation_types import Reason
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
@@ -13,6 +14,7 @@ from pengine.status.resource_state import is_multiply_active
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import Colocation, TicketConstraint
 from pengine.working_set.score_change_log import Contribution
+from pengine.working_set.ticket_expiry import expired_tickets
 
 _HISTORY = frozenset({"not-installed", "hard-error", "fatal-error", "stop-failure", "on-fail", "masked-probe-failure"})
 _CLUSTER_WIDE = frozenset({"target-role", "clone-max", "not-run"})
@@ -124,7 +126,7 @@ def _contribution_reasons(cluster: Cluster, resource: Resource, node: Node, row:
         return [Reason(kind, constraint=row.constraint, node=name)]
     if row.source == "ticket":
         ticket = next((item.ticket for item in tickets_of(resource) if item.id == row.constraint), "")
-        return [Reason(ticket_reason_kind(cluster, ticket, "ticket"), ticket, row.constraint, node=name)]
+        return [ticket_reason(cluster, ticket, row.constraint, "ticket", name)]
     if row.source == "colocation":
         return [_with_primary(resource, node, row.constraint)]
     if row.source == "dependent":
@@ -149,12 +151,15 @@ def _contribution_reasons(cluster: Cluster, resource: Resource, node: Node, row:
     return [Reason(row.source, row.constraint, row.constraint, node=name)]
 
 
-def ticket_reason_kind(cluster: Cluster, ticket: str, if_revoked: str) -> str:
-    """Return the reason code for a ticket that does not let resources run.
-
-    The code is `ticket-standby` if the ticket is granted but in standby, and the value of `if_revoked` otherwise.
-    """
-    return "ticket-standby" if cluster.tickets.get(ticket) == (True, True) else if_revoked
+def ticket_reason(cluster: Cluster, ticket: str, constraint: str, if_revoked: str, node: str = "") -> Reason:
+    """Return why a ticket does not let resources run. `if_revoked` is the reason code for a revoked ticket."""
+    if ticket not in expired_tickets(cluster.state, cluster.now):
+        kind = "ticket-standby" if cluster.tickets.get(ticket) == (True, True) else if_revoked
+        return Reason(kind, ticket, constraint, node=node)
+    for each in cluster.by_id.values():
+        if each.type == BOOTH_AGENT and each.settings.target_role == STOPPED:
+            return Reason("ticket-booth-stopped", ticket, constraint, detail=each.outermost().id, node=node)
+    return Reason("ticket-expired", ticket, constraint, node=node)
 
 
 def tickets_of(resource: Resource) -> list[TicketConstraint]:

@@ -30,7 +30,7 @@ from pengine.explain.ban_reasons import (
     is_blocked_multiply_active,
     node_state,
     obstacles,
-    ticket_reason_kind,
+    ticket_reason,
     unmanaged_ancestor,
     why_not_run,
     withheld_promotion,
@@ -339,7 +339,7 @@ class _Explainer:
         if resource.found.blocked:
             ticket = freezing_ticket_constraint(cluster, resource)
             if ticket is not None:
-                return [Reason("ticket-frozen", ticket.ticket, ticket.id)]
+                return [ticket_reason(cluster, ticket.ticket, ticket.id, "ticket-frozen")]
             if is_blocked_multiply_active(resource):
                 return [
                     Reason("blocked-multiple", resource.base_id, detail=", ".join(_names(resource.found.running_on)))
@@ -434,8 +434,7 @@ class _Explainer:
             return Reason("promoted", detail=score, subject=", ".join(others))
         withheld = withheld_promotion(self._cluster, resource)
         if withheld is not None:
-            kind = ticket_reason_kind(self._cluster, withheld.ticket, "promotion-ticket")
-            return Reason(kind, withheld.ticket, withheld.id)
+            return ticket_reason(self._cluster, withheld.ticket, withheld.id, "promotion-ticket")
         promoted = [item for item in top.children if item.placement.next_role == PROMOTED]
         if not self._cluster.quorate and self._cluster.quorum_policy in ("freeze", "demote"):
             return Reason("promotion-no-quorum")
@@ -449,7 +448,17 @@ class _Explainer:
         return Reason("promotion-none", detail=score)
 
 
-_EVERYWHERE = frozenset({"with-nowhere", "with-nowhere-role", "ticket", "ticket-standby", "multiple-active"})
+_EVERYWHERE = frozenset(
+    {
+        "with-nowhere",
+        "with-nowhere-role",
+        "ticket",
+        "ticket-standby",
+        "ticket-expired",
+        "ticket-booth-stopped",
+        "multiple-active",
+    }
+)
 """Reasons that are the same on every node and are therefore reported only once."""
 _STATES = frozenset({"offline", "unclean", "standby", "standby-on-fail", "pending", "shutdown", "node-maintenance"})
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pengine.constants import PROMOTED, STARTED, UNKNOWN
 from pengine.document.constraints import TicketDefinition
 from pengine.working_set.action_creation import fence_node
-from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
 from pengine.working_set.constraint_types import TicketConstraint
 from pengine.working_set.resources import parse_role
@@ -68,7 +68,15 @@ def _apply_loss_policy(cluster: Cluster, resource: Resource, constraint: TicketC
     elif policy == "fence" and concerns:
         ban_everywhere(cluster, resource, "ticket", constraint.id)
         for node in resource.found.running_on:
-            fence_node(cluster, node, "deadman ticket was lost")
+            if not _is_last_member(cluster, node):
+                fence_node(cluster, node, "deadman ticket was lost")
     elif policy == "freeze" and concerns:
         resource.managed = False
         resource.found.blocked = True
+
+
+def _is_last_member(cluster: Cluster, node: Node) -> bool:
+    """Return whether no other member could fence a node. Waiting for its fencing would keep the resource running."""
+    return cluster.state.as_run and not any(
+        other.online and not other.is_remote_kind for other in cluster.nodes if other is not node
+    )

@@ -15,6 +15,7 @@ from pengine.working_set.action_creation import fence_node, request_task
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.history_to_resource import link_removed_launched
 from pengine.working_set.nodes import find_node
+from pengine.working_set.ticket_expiry import apply_ticket_expiry
 
 
 def read_status(cluster: Cluster) -> None:
@@ -22,6 +23,7 @@ def read_status(cluster: Cluster) -> None:
     state = cluster.state
     for ticket in state.tickets:
         cluster.tickets[ticket.id] = (ticket.granted, ticket.standby)
+    apply_ticket_expiry(cluster)
     for status in state.node_status:
         read_node_state(cluster, status)
     for status in state.node_status:

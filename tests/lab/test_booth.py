@@ -22,6 +22,9 @@ ticket = "data"
     expire = 20
     timeout = 1
     retries = 5
+    acquire-after = 10
+ticket = "by-hand"
+    mode = manual
 """
 CONFIGURATION = """\
 property stonith-enabled=false
@@ -59,7 +62,7 @@ def runs_at(lab: Lab, site: str) -> bool:
     return site in lab[site].run(["crm_resource", "--locate", "-r", "db"]).stdout
 
 
-@pytest.mark.long(seconds=35, watches=("crmsh/tools/crm_ticket.py",))
+@pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_ticket.py",))
 def test_the_service_follows_the_ticket_from_site_to_site(lab: Lab) -> None:
     health = lab["east"].run(["crm", "cluster", "health"], check=False).stdout
     assert "ticket data" in health
@@ -78,4 +81,29 @@ def test_the_service_follows_the_ticket_from_site_to_site(lab: Lab) -> None:
 
     lab.power_cut("west")
     lab.wait_for("db runs in the east again", lambda: runs_at(lab, "east"))
+    assert double_starts(read(lab.journal)) == []
+
+
+@pytest.mark.long(seconds=70, watches=("pengine/working_set/ticket_expiry.py", "manage/actions/booth_leases.py"))
+def test_only_the_automatic_ticket_expires_without_booth(lab: Lab) -> None:
+    east = lab["east"]
+    for ticket in ("data", "by-hand"):
+        east.run(["booth", "grant", "-w", ticket])
+    lab.wait_for("db runs in the east", lambda: runs_at(lab, "east"))
+    east.run(["crm", "-w", "resource", "restart", "booth"])
+    renewed = ["crm_ticket", "-t", "data", "-G", "lease-expires"]
+    first = east.run(renewed).stdout
+    lab.wait_for("booth has renewed the ticket", lambda: east.run(renewed).stdout != first)
+    assert runs_at(lab, "east")
+
+    east.run(["crm", "-w", "resource", "stop", "site"])
+    lab.wait_for("db runs in the west", lambda: runs_at(lab, "west"))
+    assert double_starts(read(lab.journal)) == []
+    assert "ticket data expired" in east.run(["crm", "cluster", "health"], check=False).stdout
+    assert "ticket data has expired" in east.run(["crm_mon", "-1", "--include", "advice"]).stdout
+    show = ["crm", "site", "ticket", "show"]
+    assert "is granted" in east.run([*show, "by-hand"]).stdout
+
+    east.run(["crm", "-w", "resource", "start", "site"])
+    lab.wait_for("booth has revoked the ticket", lambda: "revoked" in east.run([*show, "data"]).stdout)
     assert double_starts(read(lab.journal)) == []

@@ -1,0 +1,51 @@
+"""Recognises the grants and renewals of booth that are limited in time. Source: boothd(8) and booth 1.0 to 1.2."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from cib.values.scalars import is_true, leading_integer
+from cib.values.ticket_leases import EXPIRES
+from ipc.files.atomic_write import read_whole
+
+DIRECTORY = Path("/etc/booth")
+_BYTES_MAX = 1 << 20
+_ROUNDING_S = 2
+"""The `expires` of a manual ticket is a past or the current time, which booth may have rounded up."""
+
+
+def is_lease(ticket: str, written: Mapping[str, str], now: float) -> bool:
+    """Return whether the attributes of one `crm_ticket` call are booth's grant or renewal of an automatic ticket."""
+    if not (is_true(written.get("granted")) and "owner" in written and "term" in written):
+        return False
+    is_future = (leading_integer(written.get(EXPIRES)) or 0) > now + _ROUNDING_S
+    return is_future and not _is_manual(ticket, written.get("booth-cfg-name"))
+
+
+def _is_manual(ticket: str, configuration: str | None) -> bool:
+    """Return whether booth's configuration has `mode = manual` for a ticket.
+
+    A ticket that was switched to manual mode keeps the expiry time of its last lease, but is never renewed. Booth 1.0
+    does not pass the name of its configuration, so all files that define the ticket must agree.
+    """
+    modes: set[str | None] = set()
+    for path in DIRECTORY.glob("*.conf"):
+        if configuration in (None, path.stem):
+            with suppress(OSError):
+                modes.add(_modes(read_whole(str(path), _BYTES_MAX).decode(errors="replace")).get(ticket))
+    return modes - {None} == {"manual"}
+
+
+def _modes(text: str) -> dict[str, str]:
+    """Return the mode of each ticket in a booth.conf."""
+    modes, ticket = dict[str, str](), ""
+    for line in text.splitlines():
+        key, _, value = (part.strip().strip("\"'") for part in line.partition("#")[0].partition("="))
+        if key == "ticket":
+            ticket = value
+            modes[ticket] = modes.get("__defaults__", "automatic")
+        elif key == "mode":
+            modes[ticket] = value.lower()
+    return modes
