@@ -16,9 +16,11 @@ from signal import SIGKILL, SIGTERM
 from ipc.text.integer_parsing import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import process_search
+from ocf.lib.process_search import Entry
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
-from ocf.state_file import head_of, read_state, write_state
+from ocf.state_file import head_of, read_state, try_write_state, write_state
 
 _EARLY_EXIT_S = 0.3
 """How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
@@ -26,6 +28,8 @@ _POLL_S = 0.2
 _RESERVE_S = 1.0
 _MARK = "OCF_RESOURCE_INSTANCE"
 """The environment variable that identifies the resource's process and all its descendants."""
+_MAIN_PID = "PACEKEEPER_MAIN_PID"
+"""The environment variable that holds the pid of the process that the agent started."""
 
 
 def _state(call: Call) -> Path:
@@ -47,14 +51,71 @@ def _recorded_process(call: Call) -> Process | None:
 def _running(call: Call) -> Process | None:
     """Return the resource's running process.
 
-    This is normally the process that the agent started. If there is none, use the process in the pid file, provided
-    that it runs the configured program.
+    This is normally the process in the state file. Otherwise, try the pid file, and then search the process table.
     """
     noted = _recorded_process(call)
     if noted is not None and processes.lives(noted):
         return noted
+    return _process_in_pidfile(call, noted) or _search(call, noted)
+
+
+def _process_in_pidfile(call: Call, noted: Process | None) -> Process | None:
+    """Return the process in the pid file, if it runs the configured program and no other resource reused the pid."""
     found = processes.successor_in(_pidfile(call), noted)
-    return found if found is not None and _executes(found.pid, call.text("binfile")) else None
+    if found is None or not _executes(found.pid, call.text("binfile")):
+        return None
+    entry = process_search.entry(found.pid)
+    is_foreign = entry is not None and entry.owner not in (0, process_search.owner_id(call, "anything"))
+    return processes.writer_of(_pidfile(call)) if is_foreign else found
+
+
+def _search(call: Call, noted: Process | None) -> Process | None:
+    """Return the process that the agent started, according to the process table."""
+    owner = process_search.owner_id(call, "anything")
+    for each in process_search.entries():
+        is_launched = each.owner == owner and each.pid == each.launched_pid and _has_expected_user(call, each)
+        if is_launched or (noted is None and _has_launch_environment(call, each)):
+            return each.process
+    return None
+
+
+def _has_expected_user(call: Call, entry: Entry) -> bool:
+    """Return whether a process runs as root or as the configured user. Other users could imitate the service."""
+    try:
+        return entry.uid() == 0 or entry.uid() == pwd.getpwnam(call.text("user")).pw_uid
+    except KeyError:
+        return False
+
+
+def _has_launch_environment(call: Call, entry: Entry) -> bool:
+    """Return whether the environment shows that the agent started a process that has no `process_search` mark.
+
+    Earlier releases set no such mark, and programs such as su(1) reset it.
+    """
+    if entry.owner or entry.session != entry.pid or not _has_expected_user(call, entry):
+        return False
+    variables = entry.environment()
+    # Agents and their hooks also have the resource's name, but together with other OCF variables.
+    return (
+        [each for each in variables if each.startswith("OCF_")] == [f"{_MARK}={call.instance}"]
+        and (f"{_MAIN_PID}={entry.pid}" in variables or _executes(entry.pid, call.text("binfile")))
+        and entry.is_local()
+    )
+
+
+def _leftovers(call: Call, leader: Process | None) -> list[Process]:
+    """Return the processes in the service's session, and the detached descendants that run the configured program.
+
+    Other detached descendants are not part of the service. For example, a job scheduler may have restarted a daemon.
+    """
+    owner = process_search.owner_id(call, "anything")
+    found = processes.session_of(leader, lambda pid: _is_marked(call, pid)) if leader else []
+    for each in process_search.entries():
+        if _has_launch_environment(call, each) or (
+            each.owner == owner and (each.session == each.launched_pid or _executes(each.pid, call.text("binfile")))
+        ):
+            found.append(each.process)
+    return list(dict.fromkeys(found))
 
 
 def _executes(pid: int, binfile: str) -> bool:
@@ -130,6 +191,21 @@ def _start(call: Call) -> Exit:
     _terminate(call, None)  # terminate orphans from a previous run
     began = time.monotonic()
     child = _launch(call)
+    try:
+        _complete_start(call, child, began)
+    except agent.AgentError:
+        if child.poll() is not None:  # it may have daemonised another program, which a stop would not terminate
+            process_search.terminate(lambda: _descendants(call, child.pid), call.limit_s / 4, call.limit_s / 4)
+        raise
+    return Exit.OK
+
+
+def _descendants(call: Call, pid: int) -> list[Process]:
+    return [each.process for each in process_search.marked(call, "anything") if each.launched_pid == pid]
+
+
+def _complete_start(call: Call, child: "subprocess.Popen[bytes]", began: float) -> None:
+    """Record the launched process and wait until it is ready. Raise AgentError on failure."""
     process = processes.process(child.pid)
     if process is not None:
         write_state(_state(call), processes.text_of(process))
@@ -142,7 +218,6 @@ def _start(call: Call) -> Exit:
         if time.monotonic() - began > call.limit_s - _RESERVE_S:
             fail(Exit.GENERIC, wrong)
         time.sleep(_POLL_S)
-    return Exit.OK
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
@@ -160,7 +235,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
     home = user.pw_dir if os.path.isdir(user.pw_dir) else "/"
     other = user.pw_uid != os.geteuid()
     return subprocess.Popen(
-        ["/bin/sh", "-c", f"exec >>{shlex.quote(logs[0])} {errors}\n{program}"],
+        ["/bin/sh", "-c", f"exec >>{shlex.quote(logs[0])} {errors}\nexport {_MAIN_PID}=$$\n{program}"],
         stdin=subprocess.DEVNULL,
         cwd=call.text("workdir") or home,
         env={
@@ -172,6 +247,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
             _MARK: call.instance,
         },
         start_new_session=True,
+        preexec_fn=process_search.marker(call, "anything"),
         user=user.pw_uid if other else None,
         group=user.pw_gid if other else None,
         extra_groups=os.getgrouplist(user.pw_name, user.pw_gid) if other else None,
@@ -194,13 +270,10 @@ def _terminate(call: Call, process: Process | None) -> None:
     """Terminate the process and then its remaining descendants. Raise AgentError if any of them survives."""
     term_s = _term_s(call)
     kill_s = max(_RESERVE_S, (call.limit_s - term_s) / 2)
-    left = processes.end([process] if process else [], [(SIGTERM, term_s), (SIGKILL, kill_s)])
+    if process is not None and processes.end([process], [(SIGTERM, term_s), (SIGKILL, kill_s)]):
+        fail(Exit.GENERIC, f"process {process.pid} is still running after SIGKILL")
     leader = process or _recorded_process(call)
-    if leader is not None and not left:
-        others = processes.session_of(leader, lambda pid: _is_marked(call, pid))
-        left = processes.end(others, [(SIGTERM, min(term_s, kill_s) / 2), (SIGKILL, kill_s / 2)])
-    if left:
-        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
+    process_search.terminate(lambda: _leftovers(call, leader), min(term_s, kill_s) / 2, kill_s / 2)
 
 
 def _stop(call: Call) -> Exit:
@@ -214,11 +287,15 @@ def _stop(call: Call) -> Exit:
 
 
 def _monitor(call: Call) -> Exit:
-    if _running(call) is None:
-        noted = _recorded_process(call)
-        if noted is not None and not call.is_probe:
+    process, noted = _running(call), _recorded_process(call)
+    if process is None:
+        if call.is_probe:
+            process_search.reject_leftovers(_leftovers(call, noted))
+        elif noted is not None:
             fail(Exit.NOT_RUNNING, f"process {noted.pid} has exited")
         return Exit.NOT_RUNNING
+    if noted is None and not call.is_probe:
+        try_write_state(_state(call), processes.text_of(process))
     if wrong := _hook_fails(call):
         fail(Exit.GENERIC, wrong)
     return Exit.OK

@@ -7,14 +7,15 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from signal import SIGHUP, SIGKILL, SIGTERM
+from signal import SIGHUP
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import call_timeouts
+from ocf.lib import call_timeouts, process_search
+from ocf.lib.process_search import Entry
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
-from ocf.state_file import head_of, read_state, write_state
+from ocf.state_file import head_of, read_state, try_write_state, write_state
 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
@@ -30,6 +31,33 @@ def _file(call: Call, ending: str) -> Path:
 
 def _recorded_process(call: Call) -> Process | None:
     return processes.read_process(read_state(_file(call, "state")))
+
+
+def _search(call: Call) -> list[Entry]:
+    """Return keepalived and its checker from the process table. Their arguments contain the resource's name."""
+    wanted = {"--check", "--dont-fork", f"--pid={_file(call, 'pid')}"}
+    return [
+        each
+        for each in process_search.entries()
+        if each.uid() == os.getuid() and wanted <= set(each.arguments()) and each.is_local()
+    ]
+
+
+def _running(call: Call) -> Process | None:
+    """Return keepalived's main process, and restore the state file if it does not name that process."""
+    noted = _recorded_process(call)
+    if noted is not None and processes.lives(noted):
+        return noted
+    found = next((each.process for each in _search(call) if each.pid == each.session), None)
+    if found is not None:
+        try_write_state(_file(call, "state"), processes.text_of(found))
+    return found
+
+
+def _all_processes(call: Call) -> list[Process]:
+    noted = _recorded_process(call)
+    recorded = filter(None, [noted, _checker(call, noted)] if noted else [])
+    return list({*filter(processes.lives, recorded), *(each.process for each in _search(call))})
 
 
 def _checker(call: Call, parent: Process) -> Process | None:
@@ -56,8 +84,7 @@ def _check_node(call: Call) -> Exit:
 
 
 def _start(call: Call) -> Exit:
-    noted = _recorded_process(call)
-    if noted is not None and processes.lives(noted):
+    if _running(call) is not None:
         return Exit.OK
     program = _program(call)
     _stop(call)
@@ -107,30 +134,29 @@ def _fail_startup(call: Call, program: str, code: int) -> None:
 
 
 def _stop(call: Call) -> Exit:
-    if (noted := _recorded_process(call)) is not None:
-        # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
-        both = [noted, *filter(None, [_checker(call, noted)])]
-        if left := processes.end(both, [(SIGTERM, call.limit_s / 2), (SIGKILL, call.limit_s / 4)]):
-            fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
+    # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
+    process_search.terminate(lambda: _all_processes(call), call.limit_s / 2, call.limit_s / 4)
     for ending in (*_PIDS.values(), "errors", "state"):
         _file(call, ending).unlink(missing_ok=True)
     return Exit.OK
 
 
 def _monitor(call: Call) -> Exit:
-    noted = _recorded_process(call)
-    if noted is None:
+    main = _running(call)
+    if main is None:
+        if call.is_probe:
+            process_search.reject_leftovers(_all_processes(call))
+        if (noted := _recorded_process(call)) is not None:
+            fail(Exit.NOT_RUNNING, f"keepalived (process {noted.pid}) has exited")
         return Exit.NOT_RUNNING
-    if not processes.lives(noted):
-        fail(Exit.NOT_RUNNING, f"keepalived (process {noted.pid}) has exited")
-    if _checker(call, noted) is None:
+    if _checker(call, main) is None and not any(each.parent == main.pid for each in _search(call)):
         fail(Exit.GENERIC, "keepalived's health checker process is not running")
     return Exit.OK
 
 
 def _reload(call: Call) -> Exit:
-    if (noted := _recorded_process(call)) is not None:
-        processes.send(noted, SIGHUP)
+    if (main := _running(call)) is not None:
+        processes.send(main, SIGHUP)
     return _monitor(call)
 
 

@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 from ocf import agent
-from ocf.agent import Action, Agent, Call, Exit, Parameter
-from ocf.lib import nfs_lock_recovery
+from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import nfs_lock_recovery, process_search
 from ocf.lib.shell_arguments import split_parameter
 from ocf.state_file import read_state, write_state
 
@@ -23,9 +23,11 @@ def _validate(call: Call) -> None:
 
 
 def _start(call: Call) -> Exit:
-    if _monitor(call) != Exit.OK:
+    if read_state(_state(call)) is None:
         nfs_lock_recovery.notify_clients(
-            nfs_lock_recovery.addresses_of(call, "source_host"), split_parameter(call, "notify_args")
+            nfs_lock_recovery.addresses_of(call, "source_host"),
+            split_parameter(call, "notify_args"),
+            process_search.marker(call, "nfsnotify"),
         )
         write_state(_state(call), "")
     return Exit.OK
@@ -38,7 +40,13 @@ def _stop(call: Call) -> Exit:
 
 
 def _monitor(call: Call) -> Exit:
-    return Exit.NOT_RUNNING if read_state(_state(call)) is None else Exit.OK
+    if read_state(_state(call)) is None:
+        notifiers = process_search.marked(call, "nfsnotify")
+        if not any(nfs_lock_recovery.is_our_notifier(each.pid) for each in notifiers):
+            return Exit.NOT_RUNNING
+        # Report a failure, because a start that was interrupted may not have notified from every address.
+        fail(Exit.GENERIC, f"sm-notify is still running, but the state file {_state(call)} is missing")
+    return Exit.OK
 
 
 AGENT = Agent(

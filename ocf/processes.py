@@ -33,7 +33,7 @@ class Process:
 def process(pid: int) -> Process | None:
     """Return the process that currently has this pid, or None if there is none or it is a zombie."""
     fields = _stat(pid)
-    return None if fields is None or fields[0] in ("Z", "X") else Process(pid, int(fields[19]), _boot())
+    return None if fields is None or fields[0] in ("Z", "X") else Process(pid, int(fields[19]), boot_id())
 
 
 def text_of(known: Process) -> str:
@@ -169,5 +169,6 @@ def _stat(pid: int) -> list[str] | None:
 
 
 @cache
-def _boot() -> str:
+def boot_id() -> str:
+    """Return the identifier of the current boot."""
     return Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()

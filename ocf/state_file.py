@@ -1,9 +1,10 @@
 """State files, in which an agent without a daemon records that its resource is running."""
 
+import contextlib
 import os
 from pathlib import Path
 
-from ocf.agent import Call, Exit, fail
+from ocf.agent import AgentError, Call, Exit, fail
 
 _MARKER_TEXTS = ("", "promoted", "unpromoted", "master", "slave")
 """The file contents that the built-in and upstream Dummy, Stateful and ping agents write."""
@@ -23,6 +24,12 @@ def write_state(path: Path, text: str) -> None:
         path.write_text(text, encoding="utf-8")
     except OSError as error:
         fail(Exit.GENERIC, f"cannot write state file {path}: {error.strerror}")
+
+
+def try_write_state(path: Path, text: str) -> None:
+    """Write a state file that the agent can work without. A full filesystem must not fail a monitor or a stop."""
+    with contextlib.suppress(AgentError):
+        write_state(path, text)
 
 
 def read_state(path: Path) -> str | None:

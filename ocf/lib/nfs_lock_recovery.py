@@ -7,7 +7,7 @@ only from the address that it mounted. See statd(8) and sm-notify(8).
 import os
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from ipaddress import ip_address
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
@@ -87,7 +87,7 @@ def owner() -> os.stat_result:
         fail_not_installed(f"{statd_directory() / _HOLDING} does not exist", "nfs-kernel-server")
 
 
-def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
+def notify_clients(addresses: Sequence[str], options: Sequence[str], mark: Callable[[], None] | None = None) -> None:
     """Start sm-notify to inform NFS clients that the server has restarted.
 
     One process is started for each source address in `addresses`. If the list is empty, the node's own address is used.
@@ -103,7 +103,9 @@ def notify_clients(addresses: Sequence[str], options: Sequence[str]) -> None:
         file.unlink()
     for address, directory in directories.items():
         command = ["sm-notify", "-f", *options, "-P", str(directory)]
-        run(_with_source_address(address, directory, command) if address else command, "cannot notify the NFS clients")
+        if address:
+            command = _with_source_address(address, directory, command)
+        run(command, "cannot notify the NFS clients", mark)
 
 
 def _with_source_address(address: str, directory: Path, command: Sequence[str]) -> list[str]:
@@ -129,13 +131,14 @@ def stop_notification() -> None:
     The records of the clients that were not reached are kept for the next start.
     """
     found = [
-        processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _is_our_notifier(int(name))
+        processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and is_our_notifier(int(name))
     ]
     if left := processes.end([each for each in found if each is not None], [(SIGTERM, 2.0), (SIGKILL, 5.0)]):
         fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
 
 
-def _is_our_notifier(pid: int) -> bool:
+def is_our_notifier(pid: int) -> bool:
+    """Return whether a process is an sm-notify that `notify_clients` started."""
     try:
         is_program = processes.program_of(pid).endswith("/sm-notify")
         return is_program and bytes(STATE / _BY_ADDRESS) in Path(f"/proc/{pid}/cmdline").read_bytes()

@@ -1,7 +1,7 @@
 """Run a system program from an agent, and turn its error message into the exit reason."""
 
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ocf.agent import Exit, fail
 from ocf.lib.program_output import read_until_exit
@@ -11,8 +11,8 @@ _PROGRAM_S = 600.0
 """A fallback timeout for running a program. The action's own timeout normally expires much earlier."""
 
 
-def run(command: Sequence[str], wrong: str) -> str:
-    """Run a program, which may daemonise, and return its output.
+def run(command: Sequence[str], wrong: str, mark: Callable[[], None] | None = None) -> str:
+    """Run a program, which may daemonise, and return its output. `mark` is a `process_search.marker`.
 
     On failure, raise AgentError. Its message consists of the text in `wrong`, followed by the program's error message.
     """
@@ -24,6 +24,7 @@ def run(command: Sequence[str], wrong: str) -> str:
             stderr=subprocess.STDOUT,
             env={"PATH": SYSTEM_PATH, "LANG": "C"},
             cwd="/",
+            preexec_fn=mark,
         )
     except OSError as error:
         fail(Exit.NOT_INSTALLED, f"{command[0]}: {error.strerror}")

@@ -1,7 +1,7 @@
 """Start, stop and monitor a daemonising web server through its main process. Used by the apache and nginx agents.
 
 Only the server program can reliably report the path of its pid file. The path is queried once and recorded, so that a
-monitor does not have to start a process.
+monitor does not have to start a process. If neither file names a running server, the process table is searched.
 """
 
 import contextlib
@@ -19,12 +19,16 @@ from signal import SIGKILL, SIGTERM
 
 from ocf import processes
 from ocf.agent import AgentError, Call, Exit, fail
+from ocf.lib import process_search
 from ocf.lib.http_client import PageError, fetch
+from ocf.lib.process_search import Entry
 from ocf.lib.run_program import run
 from ocf.processes import Process
-from ocf.state_file import read_state, write_state
+from ocf.state_file import read_state, try_write_state
 
 _FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
+_MASTER_TITLE = "nginx: master process "
+_NAME_BYTES = 15
 _POLL_S = 0.1
 _RESERVE_S = 1.0
 PAGE_S = 10.0
@@ -76,14 +80,41 @@ def running(call: Call, server: Server) -> RunningServer | None:
         return noted
     ended = noted.main if noted is not None else None
     if noted is not None and (found := _server_from_pidfile(noted.pidfile, noted.program, ended)) is not None:
-        return None if _is_other_server(call, server, found) else found  # restarted outside the cluster
-    if not server.program:
-        return None
+        # The server was restarted outside the cluster.
+        return _search(call, server, None) if _is_other_server(call, server, found) else found
     try:
-        found = _server_from_pidfile(server.plan().pidfile, os.path.realpath(server.program), ended)
+        plan = server.plan() if server.program else None
     except AgentError:
-        return None  # it cannot have started without its configuration, which may be on an unmounted disk
-    return None if found is None or _is_other_server(call, server, found) else found
+        plan = None  # the configuration may be on an unmounted disk
+    found = _server_from_pidfile(plan.pidfile, os.path.realpath(server.program), ended) if plan else None
+    return _search(call, server, plan) if found is None or _is_other_server(call, server, found) else found
+
+
+def _search(call: Call, server: Server, plan: StartCommand | None) -> RunningServer | None:
+    """Find the main process by its mark, or by its exact command line if it has none, as with earlier releases."""
+    owner = process_search.owner_id(call, server.kind)
+    command = " ".join(plan.command[plan.command.index(server.program) :]) if plan else None
+    for each in process_search.entries():
+        if not (_runs_server(each, server) and each.uid() == os.getuid() and _is_main(each)):
+            continue
+        has_command = " ".join(each.arguments()).removeprefix(_MASTER_TITLE) == command
+        if each.owner == owner or (not each.owner and has_command and each.is_local()):
+            pidfile = plan.pidfile if plan else _state(call, server).with_suffix(".pid")
+            return RunningServer(each.process, pidfile, processes.program_of(each.pid))
+    return None
+
+
+def _runs_server(entry: Entry, server: Server) -> bool:
+    """Return whether a process runs the server. Its name still shows that after the executable was moved."""
+    programs = [server.program] if server.program else ["nginx", "apache2", "httpd"]
+    return entry.name in [os.path.basename(each)[:_NAME_BYTES] for each in programs] or (
+        bool(server.program) and processes.program_of(entry.pid) == os.path.realpath(server.program)
+    )
+
+
+def _is_main(entry: Entry) -> bool:
+    """Return whether a server process is the main process. After a binary upgrade, nginx's is no session leader."""
+    return entry.pid == entry.session or entry.arguments()[0].startswith(_MASTER_TITLE)
 
 
 def _is_other_server(call: Call, server: Server, found: RunningServer) -> bool:
@@ -117,11 +148,11 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
                 Exit.GENERIC,
                 f"another {server.kind} server uses the pid file {plan.pidfile}. Configure a different pid file",
             )
-        _terminate_workers(call, server)
+        _terminate_workers(call, server, _recorded_sessions(call, server))
         plan.pidfile.parent.mkdir(parents=True, exist_ok=True)
         # Remove a stale pid file. Apache refuses to start if any process has reused the pid.
         plan.pidfile.unlink(missing_ok=True)
-        run(plan.command, "cannot start the web server")
+        run(plan.command, "cannot start the web server", process_search.marker(call, server.kind))
         while (found := _server_from_pidfile(plan.pidfile, os.path.realpath(server.program))) is None:
             if time.monotonic() > deadline:
                 fail(Exit.GENERIC, f"{server.program} was started but did not write its pid to {plan.pidfile}")
@@ -142,15 +173,17 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
 
 def stop(call: Call, server: Server) -> Exit:
     """Stop the server and all its processes, allowing half of the timeout for current requests to finish."""
-    found = running(call, server)
+    found, sessions = running(call, server), _recorded_sessions(call, server)
     if found is not None:
+        sessions.append((found, _session_leader(found)))
         _record_server(call, server, found)
         steps = [(server.graceful, call.limit_s / 2), (SIGTERM, call.limit_s / 4), (SIGKILL, call.limit_s / 8)]
         if processes.end([found.main], steps):
             fail(Exit.GENERIC, f"process {found.main.pid} is still running after SIGKILL")
         if processes.pid_in(found.pidfile) == found.main.pid:
             found.pidfile.unlink(missing_ok=True)
-    _terminate_workers(call, server)
+    _terminate_workers(call, server, sessions)
+    _session_state(call, server).unlink(missing_ok=True)
     _state(call, server).unlink(missing_ok=True)
     _logs_state(call, server).unlink(missing_ok=True)
     return Exit.OK
@@ -161,11 +194,15 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
     found = running(call, server)
     if found is None:
         noted = _recorded_server(call, server)
-        if noted is not None and not call.is_probe:
+        if call.is_probe:
+            process_search.reject_leftovers(_workers(call, server, _recorded_sessions(call, server)))
+        elif noted is not None:
             fail(Exit.NOT_RUNNING, f"process {noted.main.pid} has exited")
         return Exit.NOT_RUNNING
     if not found.base:
         found = _record_server(call, server, found)
+    else:
+        _record_session(call, server, found)  # earlier releases did not record it
     check(found)
     if not call.is_probe:
         _follow_rotation(call, server, found)
@@ -205,7 +242,7 @@ def _logs(found: RunningServer) -> set[str]:
 
 
 def _record_logs(call: Call, server: Server, found: RunningServer) -> None:
-    write_state(_logs_state(call, server), "".join(f"{name}\n" for name in sorted(_logs(found))))
+    try_write_state(_logs_state(call, server), "".join(f"{name}\n" for name in sorted(_logs(found))))
 
 
 def _logs_state(call: Call, server: Server) -> Path:
@@ -240,14 +277,65 @@ def _server_from_pidfile(pidfile: Path, program: str, ended: Process | None = No
     return RunningServer(main, pidfile, program) if main and processes.program_of(main.pid) == program else None
 
 
-def _terminate_workers(call: Call, server: Server) -> None:
+_Session = tuple[RunningServer, Process]
+"""A server and the leader of its session. Both may have exited."""
+
+
+def _terminate_workers(call: Call, server: Server, sessions: Sequence[_Session]) -> None:
     """Terminate worker processes that outlived the main process and would keep the port in use."""
+    process_search.terminate(lambda: _workers(call, server, sessions), call.limit_s / 16, call.limit_s / 16)
+
+
+def _workers(call: Call, server: Server, sessions: Sequence[_Session]) -> list[Process]:
+    """Return the server processes that have the resource's mark or are in one of the sessions."""
+    found = {each.process for each in process_search.marked(call, server.kind) if _runs_server(each, server)}
+    return list(found.union(*(_session_members(call, server, *each) for each in set(sessions))))
+
+
+def _session_members(call: Call, server: Server, found: RunningServer, leader: Process) -> list[Process]:
+    members = processes.session_of(leader, lambda pid: processes.program_of(pid) == found.program)
+    if leader == found.main:
+        return members
+    # Several foreground servers can share the session of the script that started them.
+    entries = list(filter(None, (process_search.entry(each.pid) for each in members)))
+    mains = [each for each in entries if _is_main(each) or server.kind == "apache"]  # its workers keep the arguments
+    others = {each.pid for each in mains if _is_other_server(call, server, replace(found, main=each.process))}
+    return [each.process for each in entries if others.isdisjoint((each.pid, each.parent))]
+
+
+def _session_leader(found: RunningServer) -> Process:
+    """Return the server process that created the session. After an nginx binary upgrade, this is an earlier master."""
+    try:
+        session = os.getsid(found.main.pid)
+    except OSError:
+        return found.main
+    if session in (0, found.main.pid):
+        return found.main
+    leader = processes.process(session)
+    if leader is None:
+        return replace(found.main, pid=session, started=0)
+    return leader if processes.program_of(session) == found.program else found.main
+
+
+def _session_state(call: Call, server: Server) -> Path:
+    """Return the file that names the session leader. Earlier releases reject a state file with an additional line."""
+    return _state(call, server).with_suffix(".session")
+
+
+def _record_session(call: Call, server: Server, found: RunningServer) -> None:
+    if (leader := _session_leader(found)) != found.main:
+        text = processes.text_of(found.main) + processes.text_of(leader)
+        if read_state(_session_state(call, server)) != text:
+            try_write_state(_session_state(call, server), text)
+
+
+def _recorded_sessions(call: Call, server: Server) -> list[_Session]:
     noted = _recorded_server(call, server)
     if noted is None:
-        return
-    rest = processes.session_of(noted.main, lambda pid: processes.program_of(pid) == noted.program)
-    if left := processes.end(rest, [(SIGTERM, call.limit_s / 16), (SIGKILL, call.limit_s / 16)]):
-        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
+        return []
+    main, _, rest = (read_state(_session_state(call, server)) or "").partition("\n")
+    leader = processes.read_process(rest) if processes.read_process(main) == noted.main else None
+    return [(noted, leader or noted.main)]
 
 
 def _state(call: Call, server: Server) -> Path:
@@ -261,7 +349,8 @@ def _record_server(call: Call, server: Server, found: RunningServer) -> RunningS
         host, port = places[0] if places else ("127.0.0.1", 80)
         found = replace(found, base=f"http://[{host}]:{port}" if ":" in host else f"http://{host}:{port}")
     lines = f"{found.pidfile}\n{found.program}\n{found.base}\n"
-    write_state(_state(call, server), processes.text_of(found.main) + lines)
+    try_write_state(_state(call, server), processes.text_of(found.main) + lines)
+    _record_session(call, server, found)
     return found
 
 

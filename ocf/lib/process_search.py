@@ -1,0 +1,144 @@
+"""Find a resource's processes in the kernel's process table, without a state file or pid file.
+
+A file can be deleted, and cannot be written to a full filesystem. An agent therefore marks a program before it runs.
+The mark is the soft value of RLIMIT_LOCKS, a limit that Linux stores but does not enforce. Descendants inherit it
+across fork, exec and setuid. An environment variable would not suffice, because programs such as nginx overwrite their
+environment with a process title.
+
+Running services keep their marks during an upgrade, so the format must not change. From the highest bit down, it is a
+zero, a one, a 40-bit hash of the resource's identity, and the 22-bit pid of the process that the agent launched.
+"""
+
+import contextlib
+import hashlib
+import os
+import re
+import resource
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from signal import SIGKILL, SIGTERM
+
+from ocf import processes
+from ocf.agent import Call, Exit, fail
+from ocf.processes import Process
+
+_RLIMIT_LOCKS = 10
+_PF_KTHREAD = 0x200000
+_LIMIT = re.compile(rb"Max file locks +(\d+)")
+_UID = re.compile(rb"^Uid:\s+(\d+)", re.MULTILINE)
+_PID_BITS, _HASH_BITS = 22, 40
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A running process, with the properties that relate it to a resource."""
+
+    process: Process
+    name: str
+    parent: int
+    session: int
+    owner: int
+    """The `owner_id` in the process's mark, or 0 if it has no mark."""
+    launched_pid: int
+    """The pid in the process's mark, or 0 if it has no mark."""
+
+    @property
+    def pid(self) -> int:
+        return self.process.pid
+
+    def uid(self) -> int | None:
+        """Return the real user ID, or None if the process has exited."""
+        found = _UID.search(_read(self.pid, "status"))
+        return int(found[1]) if found else None
+
+    def arguments(self) -> list[str]:
+        return os.fsdecode(_read(self.pid, "cmdline")).rstrip("\0").split("\0")
+
+    def environment(self) -> list[str]:
+        return os.fsdecode(_read(self.pid, "environ")).split("\0")
+
+    def is_local(self) -> bool:
+        """Return whether the process shares the agent's root directory and PID and network namespaces.
+
+        A process in a container can have the same program path and arguments as a resource of the host.
+        """
+        try:
+            return all(
+                os.path.samefile(f"/proc/{self.pid}/{name}", f"/proc/self/{name}")
+                for name in ("ns/pid", "ns/net", "root")
+            )
+        except OSError:
+            return False
+
+
+def owner_id(call: Call, agent: str) -> int:
+    """Return the number that identifies a resource in marks. It differs between a host and its containers."""
+    identity = f"{agent}\0{call.instance}\0{call.state_directory}\0{os.readlink('/proc/self/ns/pid')}"
+    return 1 << _HASH_BITS | int.from_bytes(hashlib.sha256(os.fsencode(identity)).digest()[: _HASH_BITS // 8])
+
+
+def marker(call: Call, agent: str) -> Callable[[], None]:
+    """Return a function that marks the calling process as the resource's. Run it between fork and exec."""
+    owner = owner_id(call, agent)
+
+    def mark() -> None:
+        with contextlib.suppress(OSError, ValueError):  # an administrator has set a hard limit
+            resource.setrlimit(_RLIMIT_LOCKS, (owner << _PID_BITS | os.getpid(), resource.getrlimit(_RLIMIT_LOCKS)[1]))
+
+    return mark
+
+
+def entry(pid: int) -> Entry | None:
+    """Return the process with this pid, or None if it is not running or is a kernel thread."""
+    head, _, tail = _read(pid, "stat").rpartition(b")")
+    fields = tail.split()
+    if not fields or fields[0] in (b"Z", b"X") or int(fields[6]) & _PF_KTHREAD:
+        return None
+    process, limit = Process(pid, int(fields[19]), processes.boot_id()), _LIMIT.search(_read(pid, "limits"))
+    mark = int(limit[1]) if limit and int(limit[1]) >> (_HASH_BITS + _PID_BITS) == 1 else 0
+    if mark == resource.getrlimit(_RLIMIT_LOCKS)[0]:
+        mark = 0  # The cluster was started from within the service, so unrelated processes have inherited this mark.
+    name = os.fsdecode(head.partition(b"(")[2])
+    return Entry(process, name, int(fields[1]), int(fields[3]), *divmod(mark, 1 << _PID_BITS))
+
+
+def entries() -> list[Entry]:
+    """Return all running processes except the agent, oldest first. This is too slow for a routine monitor."""
+    found = (entry(int(name)) for name in os.listdir("/proc") if name.isdecimal() and int(name) != os.getpid())
+    return sorted(filter(None, found), key=lambda each: (each.process.started, each.pid))
+
+
+def marked(call: Call, agent: str) -> list[Entry]:
+    """Return the processes that have the resource's mark, oldest first."""
+    owner = owner_id(call, agent)
+    return [each for each in entries() if each.owner == owner]
+
+
+def terminate(find: Callable[[], Sequence[Process]], term_s: float, kill_s: float) -> None:
+    """Terminate processes until `find` returns none, with SIGTERM and then SIGKILL. Raise AgentError on failure.
+
+    The search is repeated because a process can fork before it exits.
+    """
+    if not (found := find()):
+        return
+    processes.end(found, [(SIGTERM, term_s)])
+    deadline = time.monotonic() + kill_s
+    while found := list(dict.fromkeys([*filter(processes.lives, found), *find()])):
+        is_late = time.monotonic() > deadline
+        if processes.end(found, [(SIGKILL, kill_s)]) or is_late:
+            fail(Exit.GENERIC, f"process {found[0].pid} is still running after SIGKILL")
+
+
+def reject_leftovers(found: Sequence[Process]) -> None:
+    """Fail a probe if processes have outlived the main process. After "not running", no stop would end them."""
+    if found:
+        fail(Exit.GENERIC, f"the main process is missing, but process {found[0].pid} of the service is still running")
+
+
+def _read(pid: int, name: str) -> bytes:
+    try:
+        with open(f"/proc/{pid}/{name}", "rb", buffering=0) as file:
+            return file.read()
+    except OSError:
+        return b""
