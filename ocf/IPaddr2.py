@@ -363,6 +363,8 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 
     Return an empty string if the address is the resource's virtual IP.
     """
+    if address.marked:
+        return ""
     if any(_is_recorded(record, address) for record in _records(call, wanted)):
         return ""
     if reason := why_permanent(address, use_files=not call.text("network_namespace")):
@@ -493,9 +495,12 @@ def _add(
         holder = arp.probe_address(station, _COLLISION_WAIT_MS)
         if holder is not None:
             fail(Exit.GENERIC, f"{wanted.ip} is in use by {holder} on {interface.name}")
-    with contextlib.suppress(agent.AgentError):  # a full /run must not prevent a failover
+    write_error = ""
+    try:
         for record in _records(call, wanted):
             write_state(record, f"{interface.index} {prefix}")
+    except agent.AgentError as error:  # a full /run must not prevent a failover
+        write_error = error.reason
     _change_address_label(call, wanted, "add")
     kernel.add(
         interface,
@@ -507,6 +512,10 @@ def _add(
         noprefixroute=call.flag("noprefixroute"),
         preferred_s=_preferred_s(call) if wanted.version == 6 else None,
     )
+    for address in _present(call, kernel, wanted) if write_error else ():
+        if reason := _why_foreign(call, wanted, address):
+            kernel.remove(address)
+            fail(Exit.GENERIC, f"{write_error}. Without it, a stop would keep {wanted.ip} because it is {reason}")
 
 
 def _announce(call: Call, station: arp.AddressBinding) -> None:

@@ -45,6 +45,9 @@ _IFA_F_PERMANENT = 0x80
 _IFA_F_NOPREFIXROUTE = 0x200
 _KERNEL_PROTOCOLS = (1, 2, 3)
 """IFAPROT_KERNEL_LO, _RA and _LL of linux/if_addr.h. Kernels before 5.18 report no protocol."""
+_OWN_PROTOCOL = 112
+"""The address protocol that marks the addresses that `Kernel.add` has added. Kernels before 5.18 ignore it."""
+_HAS_PROTOCOL = any(name == "IFA_PROTO" for name, *_ in ifaddrmsg.nla_map)
 _NO_NAMESPACE = (errno.ENOENT, errno.EINVAL)
 _FOREVER = 2**32 - 1
 _NAME_BYTES = 15
@@ -102,6 +105,8 @@ class Address:
     """The address expires, as with DHCP and SLAAC, or the kernel generated it."""
     first: bool = False
     """The interface has no older address of the same family and scope."""
+    marked: bool = False
+    """The kernel reports that `Kernel.add` added the address."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -286,6 +291,7 @@ class Kernel:
         attributes += [("IFA_BROADCAST", broadcast)] if broadcast else []
         attributes += [("IFA_LABEL", label)] if label else []
         attributes += [("IFA_FLAGS", flags)] if flags else []
+        attributes += [("IFA_PROTO", _OWN_PROTOCOL)] if _HAS_PROTOCOL else []
         if preferred_s is not None:
             times = {"ifa_preferred": preferred_s, "ifa_valid": _FOREVER, "cstamp": 0, "tstamp": 0}
             attributes.append(("IFA_CACHEINFO", times))
@@ -360,6 +366,7 @@ class Kernel:
             duplicate=bool(flags & _IFA_F_DADFAILED),
             automatic=not flags & _IFA_F_PERMANENT or message.get_attr("IFA_PROTO") in _KERNEL_PROTOCOLS,
             first=first,
+            marked=message.get_attr("IFA_PROTO") == _OWN_PROTOCOL,
         )
 
     def _interface(self, link: _Message) -> KernelInterface:
