@@ -23,6 +23,32 @@ _UNREACHABLE = re.compile(
 """The errors that occur while an interface, or its link or address, is missing."""
 _REFUSED = ("not permitted", "Permission denied")
 """The errors that make a removal fail. Any other error means that the entry does not exist."""
+_ROUTE_TYPES = (
+    "unicast",
+    "local",
+    "broadcast",
+    "multicast",
+    "anycast",
+    "throw",
+    "unreachable",
+    "prohibit",
+    "blackhole",
+)
+_ROUTE_SELECTORS = (
+    "table",
+    "vrf",
+    "tos",
+    "dsfield",
+    "from",
+    "via",
+    "dev",
+    "oif",
+    "src",
+    "metric",
+    "priority",
+    "preference",
+)
+_RULE_MATCHES = ("from", "to", "iif", "oif", "fwmark", "tos", "ipproto", "sport", "dport", "uidrange")
 
 
 def _entries(call: Call, name: str) -> list[list[str]]:
@@ -72,6 +98,66 @@ def _record(call: Call, commands: list[list[str]]) -> None:
     write_state(_state(call), "".join(f"{' '.join(command)}\n" for command in commands))
 
 
+def _is_marked(command: list[str]) -> bool:
+    return ("protocol", _PROTOCOL) in pairwise(command)
+
+
+def _unrecorded(call: Call) -> list[list[str]]:
+    """Return the configured entries that have the agent's protocol, but are in no resource's state file."""
+    files = call.state_directory.glob("routing-*.state")
+    recorded = [line.split() for file in files for line in (read_state(file) or "").splitlines()]
+    return [command for command in _commands(call) if _is_marked(command) and command not in recorded]
+
+
+def _exists(command: list[str]) -> bool:
+    """Return whether the kernel has a route or rule, with the agent's protocol."""
+    family, kind, _, *words = command
+    try:
+        return _route_exists(family, words) if kind == "route" else _rule_exists(family, words)
+    except agent.AgentError:
+        return False  # without ip(8), the resource cannot have started
+
+
+def _rule_exists(family: str, words: list[str]) -> bool:
+    words = [{"dev": "iif", "dsfield": "tos"}.get(word, word) for word in words]
+    selectors = _selectors(words, (*_PREFERENCE, *_RULE_MATCHES, "table", "lookup"))
+    unused = {*_RULE_MATCHES, "not"} - set(words)
+    return any(
+        re.search(rf" proto ({_PROTOCOL}|keepalived)\b", line)
+        and unused.isdisjoint(line.replace("from all", "").split())
+        for line in iproute.ip(family, "-details", "rule", "show", *selectors).stdout.splitlines()
+    )
+
+
+def _selectors(words: list[str], names: tuple[str, ...]) -> list[str]:
+    """Return the named options with their values. `ip ... show` accepts only some options of `ip ... add`."""
+    found = []
+    for index, (name, value) in enumerate(pairwise(words)):
+        if name in names:
+            found += words[index : index + (3 if value in ("inet", "inet6") else 2)]
+    return found
+
+
+def _route_exists(family: str, words: list[str]) -> bool:
+    own = words[: words.index("nexthop")] if "nexthop" in words else words
+    selectors = _selectors(own, _ROUTE_SELECTORS)
+    bare = [word for before, word in pairwise(["", *own]) if before not in (*_ROUTE_SELECTORS, "inet", "inet6")]
+    destination = next((word for word in bare if word in ("default", "all", "any") or re.search("[.:/]", word)), None)
+    if destination is None:
+        return False
+    kind = next((word for word in bare if word in _ROUTE_TYPES), "unicast")
+    if kind in ("local", "broadcast", "anycast") and not {"table", "vrf"} & set(selectors):
+        selectors += ["table", "local"]
+    query = ["protocol", _PROTOCOL, "type", kind, *selectors, "exact", destination]
+    # An omitted selector matches any value, but a route with an additional gateway or metric is a different route.
+    for line in iproute.ip(family, "-oneline", "route", "show", *query).stdout.splitlines():
+        rest = line.replace(" metric 1024 ", " ") if family == "-6" else line
+        has_other_metric = " metric " in rest and not {"metric", "priority", "preference"} & set(own)
+        if not has_other_metric and (" via " not in rest or {"via", "nhid"} & set(words)):
+            return True
+    return False
+
+
 def _add(call: Call) -> Exit:
     """Add the configured routes and routing rules that are missing.
 
@@ -95,7 +181,7 @@ def _add_entry(call: Call, command: list[str]) -> None:
     _record(call, [*recorded, command])  # first, in case the agent is killed
     is_ours = False
     try:
-        is_ours = iproute.change(*command, harmless=_ALREADY_EXISTS) or ("protocol", _PROTOCOL) in pairwise(command)
+        is_ours = iproute.change(*command, harmless=_ALREADY_EXISTS) or _is_marked(command)
     finally:
         if not is_ours:
             _record(call, recorded)
@@ -107,7 +193,7 @@ def _start(call: Call) -> Exit:
 
 
 def _stop(call: Call) -> Exit:
-    for family, kind, _, *words in reversed(_recorded(call)):
+    for family, kind, _, *words in reversed([*_recorded(call), *filter(_exists, _unrecorded(call))]):
         said = iproute.ip(family, kind, "delete", *words).stderr
         if any(text in said for text in _REFUSED):
             fail(Exit.PERMISSION, f"cannot remove the {kind} {' '.join(words)}: {said.strip()}")
@@ -117,7 +203,11 @@ def _stop(call: Call) -> Exit:
 
 def _monitor(call: Call) -> Exit:
     if read_state(_state(call)) is None:
-        return Exit.NOT_RUNNING
+        present = [_exists(command) for command in _unrecorded(call)]
+        if not any(present):
+            return Exit.NOT_RUNNING
+        if not all(present) and not call.flag("retry_unreachable"):
+            fail(Exit.GENERIC, "only some of the configured routes and rules exist")
     return Exit.OK if call.is_probe else _add(call)
 
 
