@@ -183,7 +183,10 @@ def _remove_drop_ins() -> None:
     if files := [_drop_in(unit) for unit in _UNITS if _drop_in(unit).exists()]:
         for file in files:
             file.unlink()
-        _reload()
+        try:
+            _reload()
+        except agent.AgentError as error:  # systemd refuses to reload while /run is full, but still stops units
+            sys.stderr.write(f"{error.reason}\n")
 
 
 def _reload() -> None:
