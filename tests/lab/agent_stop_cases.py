@@ -1,4 +1,4 @@
-"""The cases of test_agent_stops.py. Every shipped agent needs an entry in CASES.
+"""The cases of test_agent_stops.py and test_agent_lost_state.py. Every shipped agent needs one in CASES and SERVICES.
 
 Parameters are written as shell words. All paths are private to the test's mount namespace.
 """
@@ -180,4 +180,114 @@ CASES = {
         "name=up interface=eth0", ("interface=eth1", "interface= process=sshd", "interface= file=/run/own/file")
     ),
     "remote": Case("server=192.0.2.9", ("server=192.0.2.1",)),
+}
+
+
+class Service(NamedTuple):
+    """A variant of an agent's `Case`, with a way to observe the service without the agent."""
+
+    active: str
+    """A shell condition that is true while any part of the service exists."""
+    changes: str = ""
+    """Changes to `Case.valid`."""
+    setup: str = ""
+    """Shell commands in addition to `Case.setup`."""
+    other: str = ""
+    """Further changes for a second, similar resource, if there can be one."""
+    probe: int = 0
+    """The result of a probe after the files were deleted. It is 7 only if nothing runs between monitors."""
+
+
+def _runs(pattern: str) -> str:
+    return f"pgrep -f '^{pattern}'"
+
+
+_PROGRAMS = """
+script family 'sleep 7001 & exec sleep 7002'
+script titled 'exec perl -e "\\$0 = q(titled) x 200; fork; sleep 1000"'
+script switching 'exec su -s /bin/sh -c "exec sleep 7003" nobody'
+"""
+_MOCK_KEEPALIVED = """
+cat >/mnt/keepalived <<'END'
+#!/usr/bin/perl
+exit if $ARGV[0] eq "--help";
+my $option = fork ? "--pid" : "--checkers_pid";
+/^$option=(.*)/ and open(FILE, ">", $1) and print(FILE "$$\\n") and close(FILE) for @ARGV;
+sleep 1000;
+END
+chmod +x /mnt/keepalived
+"""
+"""Stands in for keepalived, which exits if the kernel has no IPVS."""
+_MOCK_SMARTCTL = "script smartctl 'echo SMART overall-health self-assessment test result: PASSED'"
+_LOCK_HOLDER = """
+rm /usr/local/sbin/sm-notify
+printf '0100007f 000186b5 00000003 00000010 %032d 192.0.2.77 server\\n' 0 >/var/lib/nfs/sm.bak/192.0.2.77
+"""
+_NFS_SERVER_OUTSIDE_RUN = """
+mv /run/own/threads /mnt; ln -s /mnt/threads /run/own/threads; mount -t tmpfs shared /run/data
+sed -i '1a [ $1 != daemon-reload ] || [ ! -e /run/filler ] || exit 1' /usr/local/sbin/systemctl
+"""
+"""Keeps the mock server working while /run is full. Like systemd, the mock then refuses to reload."""
+_VARIOUS_ROUTES = (
+    "routes='default via 192.0.2.253; blackhole 10.2.0.0/16 table 9; append 10.3.0.0/16 dev eth0 metric 5 mtu 1400;"
+    "10.4.0.0/16 nexthop via 192.0.2.2 nexthop via 192.0.2.3; inet6 default dev eth0; fd07::/64 via fd00::2;"
+    "local 10.6.0.1 dev lo; to 10.7.0.0/16 src 192.0.2.1 via 192.0.2.2 dev eth0' rules="
+)
+_VARIOUS_RULES = (
+    "routes= rules='inet6 fwmark 1 table 8 priority 9; not to 10.0.0.0/8 ipproto tcp dport 80 table 8 pref 10'"
+)
+_HAS_ROUTES = "for f in -4 -6; do ip $f route show table all; ip $f rule; done | grep -E 'proto (18|keepalived)'"
+_STATE_ONLY = ("Dummy", "Stateful", "HealthCPU", "HealthIOWait", "SysInfo")
+_WEB_SERVER = Service(
+    "ss -ltn | grep :8081",
+    setup="sed 's/8081/8084/; s/site1/site4/' /run/site1.conf >/run/site4.conf",
+    other="configfile=/run/site4.conf",
+)
+
+SERVICES: dict[str, tuple[Service, ...]] = {
+    **{name: (Service("test -e /run/own/new", probe=7),) for name in _STATE_ONLY},
+    "HealthSMART": (Service("test -e /run/own/new", "smartctl=/usr/local/sbin/smartctl", _MOCK_SMARTCTL, probe=7),),
+    "attribute": (Service("grep -x 1 /mnt/attribute-opa-tested", other="state=/run/other", probe=1),),
+    **{
+        name: (Service("test -e /mnt/attribute-measured", "name=measured", probe=7),)
+        for name in ("ping", "ifspeed", "track")
+    },
+    "ClusterMon": (
+        Service(
+            _runs("[^ ]*python.*output-to=/mnt/page"),
+            "htmlfile=/mnt/page.html pidfile=/run/own/new",
+            other="htmlfile=/mnt/other.html pidfile=",
+        ),
+    ),
+    "IPaddr2": (
+        Service("ip address | grep 192.0.2.9/", other="ip=192.0.2.10"),
+        Service("ip address | grep 203.0.113.9/", "ip=203.0.113.9 nic=", "ip route add 203.0.113.0/24 dev eth2"),
+        Service("ip address | grep fd00::9/", "ip=fd00::9 cidr_netmask=64", 'echo "fd00::9 $(uname -n)" >>/etc/hosts'),
+    ),
+    "Filesystem": (Service("mountpoint /run/data", setup="mkdir /run/other", other="directory=/run/other"),),
+    "routing": (
+        Service(
+            "{ ip route; ip rule; } | grep -v -e metric -e fwmark | grep -e ^10.1.0 -e ^9:",
+            other="routes='10.1.0.0/16 via 192.0.2.254 metric 5' rules='from 192.0.2.9 fwmark 1 table 8 preference 9'",
+        ),
+        Service(_HAS_ROUTES, _VARIOUS_ROUTES),
+        Service(_HAS_ROUTES, _VARIOUS_RULES),
+    ),
+    "vmac": (Service("ip link show vrrp.7", other="name=vrrp.8 mac=00:00:5e:00:01:08"),),
+    "anything": (
+        Service("pgrep -f '^/bin/sleep 7000' -u root", "cmdline_options=7000", other="user=nobody pidfile="),
+        Service(_runs("sleep 700"), "binfile=/usr/local/sbin/family user=nobody", _PROGRAMS),
+        Service(_runs("titled"), "binfile=/usr/local/sbin/titled", _PROGRAMS),
+        Service(_runs("sleep 700"), "binfile=/usr/local/sbin/switching", _PROGRAMS),
+    ),
+    "apache": (_WEB_SERVER,),
+    "nginx": (_WEB_SERVER,),
+    "controld": (Service(_runs("/run/dlm_controld")),),
+    "exportfs": (Service("grep /run/data /var/lib/nfs/etab", other="directory=/run/own fsid=8"),),
+    "nfsserver": (Service("grep -x 8 /proc/fs/nfsd/threads", setup=_NFS_SERVER_OUTSIDE_RUN),),
+    "nfsnotify": (Service(_runs("sm-notify"), setup=_LOCK_HOLDER, probe=1),),
+    "ipvs": (
+        Service(_runs("/usr/bin/perl.*ipvs-tested"), "program=/mnt/keepalived", _MOCK_KEEPALIVED, "revision=other"),
+    ),
+    "remote": (),  # The controller runs the connection, and the agent refuses every action.
 }

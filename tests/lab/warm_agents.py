@@ -71,9 +71,9 @@ class WarmAgents:
 
 
 @contextmanager
-def warm_agents(place: Room, source: Path = ROOT) -> Iterator[WarmAgents]:
-    """Run the agents of a source tree in a sandbox until the context ends."""
-    words = [*place.enter(), sys.executable, "-c", SERVER]
+def warm_agents(place: Room, source: Path = ROOT, prelude: str = "") -> Iterator[WarmAgents]:
+    """Run the agents of a source tree in a sandbox until the context ends. The Python code `prelude` runs first."""
+    words = [*place.enter(), sys.executable, "-c", prelude + SERVER]
     environ = {**os.environ, "PYTHONPATH": str(source), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(
         words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environ, cwd="/"

@@ -4,6 +4,8 @@ tests/lab/test_agent_stops.py checks the same rules against a real kernel.
 """
 
 import os
+import pwd
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import MagicMock, Mock
@@ -11,8 +13,8 @@ from unittest.mock import MagicMock, Mock
 import pytest
 
 from ocf import Dummy, Filesystem, IPaddr2, anything, controld, exportfs, nfsserver, nginx, routing, vmac
-from ocf.agent import Exit
-from ocf.lib import iproute, system_config_files, unmounting, web_server
+from ocf.agent import AgentError, Call, Exit
+from ocf.lib import iproute, process_search, system_config_files, unmounting, web_server
 from ocf.lib.machine_addresses import why_permanent
 from ocf.lib.mount_matching import WantedMount
 from ocf.lib.mounts import parse_mountinfo
@@ -191,3 +193,26 @@ def test_boot_mount_of_the_same_disk_is_kept(write, monkeypatch, options, claime
     monkeypatch.setattr("ocf.lib.block_devices.disk_types", lambda: {"ext4"})
     claim = unmounting.find_owned_mounts("/data", WantedMount("disk", "ext4", bind=False), "/")
     assert [claim.covers(view, mount) for mount in view.mounts] == [claimed, True]
+
+
+def test_marked_address_is_removed_without_a_state_file(write, addresses):
+    addresses[0] = replace(ADDRESS, marked=True)
+    write("/etc/ha.d/ha.cf", "bcast eth0")
+    assert (call(IPaddr2.AGENT, "stop", VIP).code, addresses) == (Exit.OK, [])
+
+
+def test_start_removes_an_address_that_is_neither_marked_nor_recorded(write, addresses, monkeypatch):
+    addresses.clear()
+    write("/etc/ha.d/ha.cf", "bcast eth0")
+    monkeypatch.setattr(IPaddr2, "write_state", Mock(side_effect=AgentError(Exit.GENERIC, "no space")))
+    assert (call(IPaddr2.AGENT, "start", VIP).code, addresses) == (Exit.GENERIC, [])
+
+
+def test_mark_identifies_only_the_resources_process(tmp_path):
+    own, other = (Call({}, {"OCF_RESOURCE_INSTANCE": name}) for name in ("own", "other"))
+    mark = process_search.marker(own, "anything")
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=mark) as child:
+        assert [each.pid for each in process_search.marked(own, "anything")] == [child.pid]
+        assert process_search.marked(other, "anything") == []
+        given = {"binfile": "/bin/cat", "pidfile": str(tmp_path / "pid"), "user": pwd.getpwuid(os.getuid()).pw_name}
+        assert call(anything.AGENT, "monitor", given, OCF_RESOURCE_INSTANCE="own").code == Exit.OK
