@@ -49,7 +49,7 @@ class Administrator(Observer):
         client.intercept = self._answer
         out = io.StringIO()
         shell = ShellSession(LiveBackend(client=client), force=force, display="plain", out_stream=out, err_stream=out)
-        shell.path = [LEVEL]
+        shell.path, shell.debug = [LEVEL], True
         shell.preferences["check-frequency"] = "never"  # The agents are not installed on this machine.
         self._site.log(f"# crm {'-F ' * force}{'; '.join(lines)}")
         with _virtual_time(self._site):
@@ -61,6 +61,9 @@ class Administrator(Observer):
         self.output = out.getvalue()
         for line in self.output.splitlines():
             self._site.log(f"  > {line}")
+        if "Traceback (most recent call last)" in self.output:
+            # The shell also catches the exceptions of daemons that run while it waits.
+            raise RuntimeError(self.output.splitlines()[-1])
         return not shell.failed
 
     def cibadmin(self, request: Request) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.tree.xml import Element
 from lab.sweep import edits, faults
-from lab.sweep.case import Case
+from lab.sweep.case import SLOW_MS, Case
 from lab.sweep.oracle import Harm
 from lab.sweep.setups import MONITOR_MS, PARENT
 from lab.sweep.site import Site
@@ -21,6 +21,8 @@ def finish(case: Case, *, expects_recovery: bool) -> None:
     site.settle()
     if edits.resume(case):
         site.settle()
+    if any(each.powered and not site.is_reachable(each) for each in site.machines.values()):
+        site.run(SLOW_MS)  # Reconnection attempts and slow fencing must end before the node returns.
     if expects_recovery:
         _check_failover(case)
     _repair(site)

@@ -87,6 +87,9 @@ _FINDINGS = (
     # A service passes to another resource.
     "primitive idle swap",
     "group idle passon",
+    # A raw request deletes the entry of a node that runs the service, or the history of a disconnected node.
+    "promotable idle erase-node",
+    "remote idle unmanage connstop erase-lrm",
 )
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED = 200, 100
 

@@ -187,6 +187,7 @@ def _act(case: Case, step: Step) -> bool:
         new=RENAMED if case.name == APP else APP,
         top=case.top,
         host=case.host,
+        spare=case.spare,
         connection=case.setup.connection,
         now=case.site.world.now,
     )
