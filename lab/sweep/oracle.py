@@ -45,6 +45,8 @@ class Oracle(Observer):
         self.fenceable: set[str] = set()
         """The nodes that have had a fault. Each may be reset once."""
         self._fenced: set[str] = set()
+        self._migration_sources: set[str] = set()
+        """The nodes that still need the stop that completes a live migration."""
         self.requests: set[str] = set()
         """The names of the steps that have stopped the tested resource or suspended management, until undone."""
         self.has_faults = False
@@ -94,7 +96,8 @@ class Oracle(Observer):
         site = self._site
         is_disconnected = node == REMOTE and "connstop" in self.requests
         is_absent = not site.machines[node].wanted or not site.is_configured(node) or is_disconnected
-        return node in self.fenceable or (is_absent and bool(site.services.on(node)))
+        needs_stop = bool(site.services.on(node)) or node in self._migration_sources
+        return node in self.fenceable or (is_absent and needs_stop)
 
     def _operation_failed(self, node: str, operation: Operation, code: int) -> None:
         self._site.log(f"{node}: {operation.action} {operation.resource} fails with exit code {code}")
@@ -106,6 +109,10 @@ class Oracle(Observer):
         action, service, subject = operation.action, service_of(operation), subject_of(operation.resource)
         what = f"{action} of {operation.resource} (svc={service}) on {node}"
         self._site.log(what)
+        if action == "migrate_to":
+            self._migration_sources.add(node)
+        elif action == "stop" and subject == APP:
+            self._migration_sources.discard(node)
         here = self._site.services.find(node, operation)
         others = [each for each in self._site.services.of(service) if each is not here]
         if action == "start":
