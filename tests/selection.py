@@ -36,7 +36,7 @@ STANDARD = (
     "lab/test_install_to_failover.py", "lab/test_bundles.py", "lab/test_remote_nodes.py", "lab/test_corosync_engine.py",
     "lab/test_released_members.py", "property/cib/test_replication.py",
     "simulation/test_campaign.py", "simulation/test_invariants.py", "simulation/test_remote_nodes.py",
-    "unit/console/test_keyboard.py", "wire",
+    "simulation/test_sweep_sample.py", "unit/console/test_keyboard.py", "wire",
 )  # fmt: skip
 """The slow tests that `./run test` includes so that every layer is represented. `--extended` runs the others."""
 MEDIUM = (
