@@ -5,5 +5,6 @@
 - `demo`: measures the failover and failback of a web service
 - `soak`: injects faults into a real cluster for hours
 - `simulator`: the daemons' cores in one process, with virtual time and seeded faults
+- `sweep`: enumerates sequences of administrator commands and faults in the simulator
 - `drill`: simulates a user's configuration for `crm cluster drill --random`
 """
