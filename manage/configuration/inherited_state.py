@@ -20,7 +20,11 @@ if TYPE_CHECKING:
     from manage.configuration.working_copy import WorkingCopy
 
 _META = "meta_attributes"
-_RESUME = {"target-role": ("start",), "is-managed": ("manage",), "maintenance": ("maintenance", "off")}
+_RESUME = {
+    "target-role": ("crm resource start",),
+    "is-managed": ("crm resource manage",),
+    "maintenance": ("crm resource maintenance", "off"),
+}
 """For each attribute, the `crm resource` command that resumes normal operation."""
 _ROLES = {"stopped": "stopped", "unpromoted": "unpromoted", "slave": "unpromoted"}
 
@@ -84,8 +88,8 @@ class InheritedState:
         if old.state == "unpromoted":
             text += ". This value has an effect only inside a promotable clone"
         elif old.state:
-            verb, *arguments = _RESUME[attribute]
-            command = remedy("crm resource", verb, name, *arguments)
+            action, *arguments = _RESUME[attribute]
+            command = remedy(action, name, *arguments)
             text += f", which stays {old.state} until you run {command}"
         yield text
 
