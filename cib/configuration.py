@@ -9,7 +9,7 @@ Source: Pacemaker Explained, "Cluster options", "Nodes", "Fencing".
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Literal
 
 import msgspec
@@ -381,10 +381,12 @@ def bundle_parts(document: Document) -> dict[str, set[str]]:
     if not bundles or status is None:
         return {}
     known = {each.get("id", "") for each in status.iterdescendants("lrm_resource")}
-    return {
-        name: set(filter(re.compile(rf"{re.escape(name)}-((docker-|podman-)?\d+|ip-[0-9a-fA-F.]+)").fullmatch, known))
-        for name in (each.get("id", "") for each in bundles)
-    }
+    return {name: parts_among(name, known) for name in (each.get("id", "") for each in bundles)}
+
+
+def parts_among(bundle: str, names: Iterable[str]) -> set[str]:
+    """Return the names that identify an implicit container, IP or connection resource of a bundle."""
+    return set(filter(re.compile(rf"{re.escape(bundle)}-((docker-|podman-)?\d+|ip-[0-9a-fA-F.]+)").fullmatch, names))
 
 
 _MAY_FENCE = finder("descendant::primitive[@class = 'stonith' or @template]")

@@ -14,6 +14,7 @@ import msgspec
 
 from cib.replica import Replica
 from cib.replication.dry_run import WriteConditions
+from cib.typed_views.unmanaged_resources import unmanaged_among
 from crmd.dc.outbox import Happened
 from crmd.events import (
     ClientAsked,
@@ -508,7 +509,9 @@ class LocalMember:
                 self.leaving.on_timer(now)
             case TimerOwner.LEAVING:
                 if self.membership.view is None:
-                    self.node.local_stop.begin("this node is not a cluster member")
+                    # This timer runs only with fencing, so no other node can take over the skipped resources.
+                    skip = unmanaged_among(self.cib.document, self._me, self.node.active.names())
+                    self.node.local_stop.begin("this node is not a cluster member", skip=skip)
             case TimerOwner.MEMBER if timer == OFFER_TIMER:
                 if state is State.PENDING and self.follower.term == NO_TERM:
                     self.election.next_round("the newly elected DC did not invite this node to join", now)

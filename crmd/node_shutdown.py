@@ -10,8 +10,8 @@ import shlex
 from collections.abc import Callable
 from typing import Never
 
-from cib.typed_views.unmanaged_resources import unmanaged
-from cib.values.attribute_names import base_name, promotion_score_name
+from cib.typed_views.unmanaged_resources import unmanaged_among
+from cib.values.attribute_names import promotion_score_name
 from crmd.events import ControllerSettings, ToHeartbeat
 from crmd.local_cib_replica import LocalReplica, MarkWrite, NodeWrite
 from crmd.member.dc_follower import Follower, LetGo
@@ -127,8 +127,7 @@ class NodeShutdown:
         """
         if not self._member.serving or not self._all_know(LEFT_RUNNING):
             return None
-        unasked = unmanaged(self._cib.document, self._me)
-        active = (name for name in self._node.active.names() if base_name(name) in unasked)
+        active = unmanaged_among(self._cib.document, self._me, self._node.active.names())
         return frozenset((*active, *self._node.active.stop_failed()))
 
     def report_progress(self, *, gone: bool) -> None:

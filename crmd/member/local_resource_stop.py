@@ -184,13 +184,16 @@ class LocalStop:
         self._failed: list[str] = []
         self._refused: set[str] = set()
         self._leave: frozenset[str] | None = None
+        self._skip: frozenset[str] = frozenset()
 
-    def begin(self, reason: str, leave: frozenset[str] | None = None) -> None:
+    def begin(self, reason: str, leave: frozenset[str] | None = None, *, skip: frozenset[str] = frozenset()) -> None:
         """Start stopping all local resources, unless that is already in progress.
 
         `leave` names resources to leave running. Passing it also disables the node reset that normally follows a failed
         stop. It is therefore safe only if the other nodes will be informed which resources are still running.
+        `skip` leaves resources running without disabling the reset, until a later call no longer lists them.
         """
+        self._skip = self._skip & skip if self._active else skip
         if self._active:
             return
         self._active, self._current, self._failed, self._leave = True, "", [], leave
@@ -201,7 +204,7 @@ class LocalStop:
         self._advance()
 
     def _left(self) -> list[str]:
-        stay = (*self._failed, *(self._leave or ()))
+        stay = (*self._failed, *self._skip, *(self._leave or ()))
         return [name for name in self._resources.names() if name not in stay]
 
     def _advance(self) -> None:
