@@ -84,7 +84,7 @@ class Action(msgspec.Struct, array_like=True):
     unprobed_hosts: tuple[str, ...] = ()
     """For a start or promotion: the connecting remote nodes on which the resource may run but is never probed."""
     resolves_migration: bool = False
-    """Whether this probe determines the outcome of a live migration, so that the scheduler must run again."""
+    """Whether this action ends a live migration or determines its outcome, so that the scheduler must run again."""
 
 
 class Synapse(msgspec.Struct, array_like=True):

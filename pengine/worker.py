@@ -30,7 +30,7 @@ from pengine.transition.migration_announcements import (
     with_announcements,
     with_migration_sources,
     with_possible_arrivals,
-    with_resolving_probes,
+    with_resolving_actions,
 )
 from pengine.transition.unprobed_hosts import with_unprobed_hosts
 from pengine.unpack import LiveDocument
@@ -162,7 +162,7 @@ class Worker:
             without_in_flight_conflicts(graph, outcome.cluster, self._decisions.components, request.busy)
         )
         graph = with_migration_sources(with_possible_arrivals(graph, outcome.cluster), outcome.cluster)
-        graph = with_unprobed_hosts(with_resolving_probes(graph, outcome.cluster), outcome.cluster)
+        graph = with_unprobed_hosts(with_resolving_actions(graph, outcome.cluster), outcome.cluster)
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans), outcome.cluster.topics)
 
     def _report_services(self, now: int) -> wire.Seen:

@@ -16,7 +16,7 @@ from cib.values.rules import (
     expand_submatches,
     passes,
 )
-from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
+from cib.values.scalars import INFINITY, MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
 from ipc.text.integer_parsing import is_number
 from pengine.constants import (
     ABSENT,
@@ -33,6 +33,7 @@ from pengine.constants import (
 )
 from pengine.document.constraints import LocationDefinition, SetDefinition
 from pengine.status.failcounts import is_being_cleared, reaches_threshold
+from pengine.status.migration_history import unfinished_migration_target
 from pengine.working_set.action_creation import request_task
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_targets import expand_tags, find_constrained, is_tag, set_of
@@ -291,16 +292,17 @@ def _freeze_remote_nodes(cluster: Cluster) -> None:
 def _apply_stickiness(cluster: Cluster, resource: Resource) -> None:
     for child in resource.children:
         _apply_stickiness(cluster, child)
-    if (
-        resource.kind != PRIMITIVE
-        or not resource.managed
-        or resource.settings.stickiness < 1
-        or len(resource.found.running_on) != 1
-    ):
+    if resource.kind != PRIMITIVE or not resource.managed:
         return
-    node = resource.found.running_on[0]
+    if (node := unfinished_migration_target(cluster, resource)) is not None:
+        stickiness = INFINITY
+        cluster.finishing_migrations.add(resource.id)
+    elif resource.settings.stickiness > 0 and len(resource.found.running_on) == 1:
+        node, stickiness = resource.found.running_on[0], resource.settings.stickiness
+    else:
+        return
     if cluster.options.symmetric or resource.placement.allowed.scores[node.index] != ABSENT:
-        add_on_node(cluster, resource, node, resource.settings.stickiness, "stickiness")
+        add_on_node(cluster, resource, node, stickiness, "stickiness")
 
 
 def _apply_failures(cluster: Cluster, resource: Resource, node: Node) -> None:

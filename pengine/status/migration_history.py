@@ -160,6 +160,17 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
         resource.found.dangling_sources.append(node)
 
 
+def unfinished_migration_target(cluster: Cluster, resource: Resource) -> Node | None:
+    """Return the target of a live migration that lacks only its last steps. Another move now would be a restart."""
+    found = resource.found
+    source, target = found.migration_source, found.migration_target
+    if not (target or found.dangling_sources) or not cluster.state.as_run or resource.is_connection or found.failed:
+        return None
+    if source is not None and target is not None:
+        return target if source.online and not source.unclean and len(found.running_on) == 2 else None
+    return found.running_on[0] if len(found.running_on) == 1 else None
+
+
 def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
     """Update a resource's state from a failed `migrate_from`, after which it may still be active on the source."""
     if not _concerns(entry.migrate_target, node) or entry.migrate_source is None:

@@ -13,7 +13,11 @@ from msgspec.structs import replace
 
 from pengine.constants import PRIMITIVE
 from pengine.graph import ANNOUNCED, MAY_ARRIVE_FROM, RSC_OP, Action, Graph, Synapse
-from pengine.status.migration_history import can_resolve_remote_nodes, may_be_sending, may_host_migratable
+from pengine.status.migration_history import (
+    can_resolve_remote_nodes,
+    may_be_sending,
+    may_host_migratable,
+)
 from pengine.working_set.action_creation import operation_key
 from pengine.working_set.cluster_model import Cluster, Resource
 
@@ -71,20 +75,26 @@ def with_possible_arrivals(graph: Graph, cluster: Cluster) -> Graph:
     )
 
 
-def with_resolving_probes(graph: Graph, cluster: Cluster) -> Graph:
-    """Return the transition graph with `Action.resolves_migration` set on the probes of migration targets.
+def with_resolving_actions(graph: Graph, cluster: Cluster) -> Graph:
+    """Return the transition graph with `Action.resolves_migration` set on the actions that end a migration.
 
     While the target has no history, the resource counts as running on the source, although it has left. A probe that
     finds nothing on the target has the expected result, so it would not cause the scheduler run that recovers it.
+    Likewise, the next move of a migrated resource is planned only after the stop on its source.
     """
+    finishing = cluster.finishing_migrations
 
     def marked(synapse: Synapse) -> Synapse:
         (action,) = synapse.actions
-        if action.task_key.endswith("_monitor_0") and (_name(action), action.node_name) in cluster.unprobed_targets:
+        place = (_name(action), action.node_name)
+        is_probe = action.task_key.endswith("_monitor_0")
+        if (is_probe and place in cluster.unprobed_targets) or (action.task == "stop" and _name(action) in finishing):
             return replace(synapse, actions=(replace(action, resolves_migration=True),))
         return synapse
 
-    return replace(graph, synapses=tuple(map(marked, graph.synapses))) if cluster.unprobed_targets else graph
+    return (
+        replace(graph, synapses=tuple(map(marked, graph.synapses))) if cluster.unprobed_targets or finishing else graph
+    )
 
 
 def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:

@@ -405,6 +405,7 @@ class Cluster:
         "failed_keys",
         "failed_operations",
         "fence_device_exists",
+        "finishing_migrations",
         "guests",
         "histories",
         "histories_by_name",
@@ -542,6 +543,8 @@ class Cluster:
         """By resource id, the absent node to which the resource may have migrated. Such a resource is unmanaged."""
         self.unprobed_targets: set[tuple[str, str]] = set()
         """The resource id and target node of each live migration whose outcome only a probe there can determine."""
+        self.finishing_migrations: set[str] = set()
+        """The resources that stay on the target of their live migration until it is complete."""
         self.removed_instances: dict[str, Resource] = {}
         """Former globally unique instances of clones that are now anonymous. `by_id` holds the new instances."""
         self.removed_launched: list[tuple[Resource, str]] = []

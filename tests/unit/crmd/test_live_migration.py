@@ -124,7 +124,7 @@ def test_failed_migrate_to_stops_on_both_nodes_and_stays_visible(hosts: Hosts, l
 
 
 @pytest.mark.parametrize("node", [SOURCE, THIRD])
-def test_guest_moved_again_during_migration_is_first_stopped_on_both_nodes(hosts: Hosts, node: str) -> None:
+def test_guest_moved_again_during_migration_is_first_stopped_on_its_source(hosts: Hosts, node: str) -> None:
     """The stop that its source is still owed must not meet it there again."""
     hosts.cluster.tempo.agents["migrate_from"] = (300, 300)
     hosts.depart()
@@ -132,7 +132,7 @@ def test_guest_moved_again_during_migration_is_first_stopped_on_both_nodes(hosts
     hosts.locate("prefer", node, "100")
 
     assert hosts.end() == [node]
-    assert sorted(hosts.done()[2:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
+    assert hosts.done()[2:] == [f"stop {SOURCE}", f"migrate_to {TARGET}", f"migrate_from {node}", f"stop {TARGET}"]
 
 
 def test_failed_migrate_from_stops_on_both_nodes(hosts: Hosts) -> None:
