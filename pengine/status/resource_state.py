@@ -120,6 +120,8 @@ def apply_history(cluster: Cluster, resource: Resource, node: Node, reaction: in
     """Apply the role and failure policy that result from a resource's complete history on a node."""
     if resource.found.orig_role != UNKNOWN:
         mark_known(resource, node)
+    if not node.online and reaction == IGNORE and _ended_with_controller(cluster, resource, node):
+        resource.found.orig_role = min(resource.found.orig_role, STOPPED)
     if resource.found.orig_role > STOPPED:
         fence_if_offline(cluster, resource, node)
     failed = reaction != IGNORE
@@ -150,6 +152,16 @@ def apply_history(cluster: Cluster, resource: Resource, node: Node, reaction: in
         and resource.found.migration_target
     ):
         resource.found.orig_role = STARTED
+
+
+def _ended_with_controller(cluster: Cluster, resource: Resource, node: Node) -> bool:
+    """Return whether a resource existed only inside the daemons of a member that has shut down cleanly.
+
+    No stop is recorded for a fence device or remote connection that was unmanaged during the shutdown.
+    """
+    is_internal = resource.is_fence_device or (resource.is_connection and resource.launcher is None)
+    has_left = not (node.is_remote_kind or node.unclean or node.pending or node.expected_up)
+    return cluster.state.as_run and is_internal and has_left and resource.managed and not node.maintenance
 
 
 def mark_known(resource: Resource, node: Node) -> None:
