@@ -42,7 +42,10 @@ class _Migration:
         self.target = cluster.node_by_name.get(name)
         self.departure = departure
         self.target_entries = _entries(cluster, resource, name)
-        self.since = _changes_after(_entries(cluster, resource, source.name_lower), departure)
+        own = _entries(cluster, resource, source.name_lower)
+        if not own and cluster.state.as_run and (anonymous := cluster.history(resource.base_id, source.name_lower)):
+            own = anonymous.entries
+        self.since = _changes_after(own, departure)
         """The entries on the source that changed the resource's state after the `migrate_to`."""
         arrivals = [each for each in self.target_entries if _is_step(each, "migrate_from", source.name_lower, name)]
         last = arrivals[0] if len(arrivals) == 1 else None
