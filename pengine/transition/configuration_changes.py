@@ -112,7 +112,9 @@ def _check_history(
                 schedule_cleanup(cluster, resource, node, False)
             continue
         if node not in resource.found.running_on:
-            if not is_same_agent(resource, history):
+            # Another instance of the clone may run here. It must keep the history until it has stopped.
+            is_in_use = cluster.state.as_run and any(node in other.found.running_on for other in resources)
+            if not is_same_agent(resource, history) and not is_in_use:
                 schedule_cleanup(cluster, resource, node, False)
             continue
         if not is_same_agent(resource, history):
