@@ -23,7 +23,11 @@ ACTIVATING = frozenset({"start", "promote", "migrate_from"})
 ACTIVE_EXITS = frozenset(
     {OcfExit.OK, OcfExit.RUNNING_PROMOTED, OcfExit.FAILED_PROMOTED, OcfExit.DEGRADED, OcfExit.DEGRADED_PROMOTED}
 )
+PROMOTED_EXITS = frozenset({OcfExit.RUNNING_PROMOTED, OcfExit.FAILED_PROMOTED, OcfExit.DEGRADED_PROMOTED})
 _ABSENT_EXITS = frozenset({OcfExit.ARGS, OcfExit.UNIMPLEMENTED, OcfExit.NOT_INSTALLED, OcfExit.NOT_CONFIGURED})
+
+OPERATION_PARAMETERS = frozenset({"OCF_CHECK_LEVEL", "trace_ra", "trace_file"})
+"""Parameters that control the operation rather than the resource. They always come from the request."""
 
 STONITH = "stonith"
 """The resource class of fence devices, which have no running process."""

@@ -360,7 +360,7 @@ class Executor:
             self._report_without_result(resource, job, outcome.reason, unknown=True)
             return
         self._registry.track(resource, job, outcome)
-        tells_with_what = is_probe(job.operation) or job.operation.action == "demote"
+        tells_with_what = is_probe(job.operation) or job.operation.action in ("demote", "migrate_from")
         if tells_with_what and job.step is ExecutionStep.STARTED and resource.started is not None:
             job.operation = start_parameters.as_found(job.operation, resource.started)
         if found_stopped(job.operation, outcome.exit_code, outcome.status):

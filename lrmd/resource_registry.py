@@ -17,7 +17,7 @@ from lrmd.events import (
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
 from lrmd.resource_state import QueuedOperation, ResourceQueue
-from lrmd.start_parameters import ExecutionStep, begun_with, from_history
+from lrmd.start_parameters import ExecutionStep, begun_with, changed, from_history
 
 
 class Registry:
@@ -101,7 +101,10 @@ class Registry:
     def record_activation(self, resource: ResourceQueue, operation: Operation, call_id: int) -> None:
         """Mark a resource as active and save its parameters, before an operation that may start it."""
         self.mark_active(resource.name, again=operation.action == "start")
-        if operation.action in STARTS or resource.started is None:
+        started = resource.started
+        if started is not None and operation.action == "migrate_from" and changed(operation, started):
+            return  # The resource has arrived with the parameters of the announcement.
+        if operation.action in STARTS or started is None:
             resource.started = begun_with(operation, call_id, has_run=False)
             self.save(resource)
 
@@ -126,6 +129,7 @@ class Registry:
                 self._mark_inactive(resource)
                 if announces_migration(operation):
                     self.mark_active(resource.name, again=True)  # It can migrate here at any time, unnoticed.
+                    resource.started = begun_with(operation, job.call_id, has_run=False)
             if good:
                 resource.unknown = False
         elif operation.action in STARTS and good:

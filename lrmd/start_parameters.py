@@ -6,6 +6,7 @@ running instance. For example, stopping a virtual IP with its new address would 
 | Operation | Parameters |
 |---|---|
 | stop, demote, notify, reload-service | the start parameters |
+| migrate_from | the parameters with which the migration was announced |
 | probe | the start parameters, then the requested ones if nothing is running |
 | stop after a failed stop and a cleanup | the requested ones, then the start parameters if it still runs |
 | all others | the requested ones |
@@ -19,13 +20,19 @@ from enum import Enum
 
 import msgspec
 
-from lrmd.action_types import RELOAD_SERVICE, RELOADS, STARTS, STONITH, is_probe, may_be_active, reports_active
+from lrmd.action_types import (
+    OPERATION_PARAMETERS,
+    RELOAD_SERVICE,
+    RELOADS,
+    STARTS,
+    STONITH,
+    is_probe,
+    may_be_active,
+    reports_active,
+)
 from lrmd.events import SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
-
-_OF_OPERATIONS = frozenset({"OCF_CHECK_LEVEL", "trace_ra", "trace_file"})
-"""Parameters that control the operation rather than the resource. They always come from the request."""
 
 _NAME = "CRM_meta_name"
 
@@ -112,7 +119,7 @@ def first_step(operation: Operation, started: StartParameters | None) -> Executi
         )
     return (
         ExecutionStep.STARTED
-        if operation.action in ("demote", "notify") or is_probe(operation)
+        if operation.action in ("demote", "notify", "migrate_from") or is_probe(operation)
         else ExecutionStep.ORDERED
     )
 
@@ -140,8 +147,8 @@ def operation_for_step(operation: Operation, step: ExecutionStep, started: Start
     """Return the operation with the agent and parameters to use in the given step."""
     if started is None or step in (ExecutionStep.ORDERED, ExecutionStep.TRY):
         return operation
-    parameters = {name: value for name, value in started.parameters.items() if name not in _OF_OPERATIONS}
-    parameters.update((name, value) for name, value in operation.parameters.items() if name in _OF_OPERATIONS)
+    parameters = {name: value for name, value in started.parameters.items() if name not in OPERATION_PARAMETERS}
+    parameters.update((name, value) for name, value in operation.parameters.items() if name in OPERATION_PARAMETERS)
     meta = {name: value for name, value in operation.meta.items() if name not in _OF_THE_INSTANCE}
     action = "monitor" if step in PROBE_STEPS else operation.action
     if _NAME in meta:
@@ -157,7 +164,7 @@ def operation_for_step(operation: Operation, step: ExecutionStep, started: Start
 
 
 def as_found(operation: Operation, started: StartParameters) -> Operation:
-    """Return a probe or demote operation with its parameter values replaced by those with which the resource was
+    """Return a probe, demote or migrate_from with its parameter values replaced by those with which the resource was
     started.
 
     The digest in the operation history then shows the scheduler whether the configuration has changed since the start.
@@ -175,7 +182,7 @@ def changed(operation: Operation, started: StartParameters) -> tuple[str, ...]:
     If the resource's agent has changed too, the list begins with the word "agent".
     """
     ordered = operation.parameters
-    names = {*ordered, *started.parameters} - _OF_OPERATIONS
+    names = {*ordered, *started.parameters} - OPERATION_PARAMETERS
     differing = tuple(sorted(name for name in names if ordered.get(name) != started.parameters.get(name)))
     return differing if operation.agent == started.agent else ("agent", *differing)
 
