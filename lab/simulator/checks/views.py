@@ -24,10 +24,10 @@ class ViewWatch(Watch):
         self._over: tuple[int, str] | None = None
         """The time and reason of the first evidence that the view is outdated."""
 
-    def holds(self, view: View | None) -> None:
+    def holds(self, view: View | None, *, is_only_voter: bool = False) -> None:
         """Record the node's new view, or None if it has lost its view."""
         if view is not None:
-            if len(view.members) == 1 and self.world.now < self._waits_until:
+            if len(view.members) == 1 and self.world.now < self._waits_until and not is_only_voter:
                 self.fail(Invariant.CURRENT_VIEW, f"{self._node} starts alone before initdead has passed")
             self._waits_until = 0
         self._view, self._over = view, None

@@ -96,7 +96,7 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
                 if isinstance(effect.message, ViewInstalled):
                     self.machine.cluster.invariants.membership.agreed(self.machine.name, effect.message.view)
                     self.machine.cluster.invariants.membership.installed(self.machine.name, effect.message.view)
-                    self._watch.holds(effect.message.view)
+                    self._watch.holds(effect.message.view, is_only_voter=effect.message.quorum.expected == 1)
                 elif isinstance(effect.message, ViewLost):
                     self._watch.holds(None)
                 self._perform_common(effect)
