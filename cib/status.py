@@ -31,6 +31,7 @@ __all__ = [
     "NodeStateUpdate",
     "OperationRecord",
     "classify",
+    "copy_history_entry",
     "delete_foreign_attribute",
     "delete_history",
     "delete_history_entry",
@@ -199,11 +200,7 @@ def record_operation(
     node_id: str, resource: HistoryResource, record: OperationRecord, *, origin: str = _ORIGIN
 ) -> Request:
     """Write a result into the history of a resource on a node."""
-    return _into_status(
-        f"{tag('node_state', [('id', node_id)])}>{tag('lrm', [('id', node_id)])}><lrm_resources>"
-        f"{_history_resource(resource, (record,), origin)}"
-        "</lrm_resources></lrm></node_state>"
-    )
+    return _into_history(node_id, _history_resource(resource, (record,), origin))
 
 
 def replace_history(
@@ -211,13 +208,7 @@ def replace_history(
 ) -> tuple[Request, ...]:
     """Return requests that replace a node's whole operation history with the one from its executor."""
     inside = "".join(_history_resource(resource, records, origin) for resource, records in resources)
-    return (
-        delete_history(node_id),
-        _into_status(
-            f"{tag('node_state', [('id', node_id)])}>{tag('lrm', [('id', node_id)])}>"
-            f"<lrm_resources>{inside}</lrm_resources></lrm></node_state>"
-        ),
-    )
+    return delete_history(node_id), _into_history(node_id, inside)
 
 
 def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | None) -> Request:
@@ -238,10 +229,13 @@ def record_last_role(node_id: str, resource: HistoryResource, role: str) -> Requ
 
 
 def _set_on_history(node_id: str, resource: HistoryResource, name: str, value: str) -> Request:
-    values = [*_names_of(resource), (name, value)]
+    return _into_history(node_id, f"{tag('lrm_resource', [*_names_of(resource), (name, value)])}/>")
+
+
+def _into_history(node_id: str, inside: str) -> Request:
     return _into_status(
-        f"{tag('node_state', [('id', node_id)])}>{tag('lrm', [('id', node_id)])}><lrm_resources>"
-        f"{tag('lrm_resource', values)}/></lrm_resources></lrm></node_state>"
+        f"{tag('node_state', [('id', node_id)])}>{tag('lrm', [('id', node_id)])}>"
+        f"<lrm_resources>{inside}</lrm_resources></lrm></node_state>"
     )
 
 
@@ -325,6 +319,15 @@ def delete_history_entry(node_id: str, resource: str, entry: str) -> Request:
     """Return a request that deletes one history entry, such as `vip_last_failure_0`."""
     path = f"{_node_path(node_id)}/lrm[@id='{node_id}']/lrm_resources/lrm_resource[@id='{resource}']"
     return Request("delete", xpath=f"{path}/lrm_rsc_op[@id='{entry}']")
+
+
+def copy_history_entry(document: Document, node_id: str, resource: str, entry: str) -> list[Request]:
+    """Return the requests that write a history entry back as it is now, or none if the entry does not exist."""
+    element = document.find(delete_history_entry(node_id, resource, entry).xpath)
+    if element is None:
+        return []
+    inside = f"{tag('lrm_resource', [('id', resource)])}>{serialise(element).decode()}</lrm_resource>"
+    return [_into_history(node_id, inside)]
 
 
 def delete_node_state(node_id: str) -> Request:

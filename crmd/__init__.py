@@ -25,6 +25,7 @@ Subpackages, lowest layer first:
 - `crmd.alerts`: runs alert agents
 - `crmd.incidents`: records failures and downtime
 - `crmd.recorded`: reads and writes the controller's records in the CIB
+- `crmd.claims`: the ledger of resources that may be active
 - `crmd.remote_access`: remote administration over TLS
 - `crmd.member`: the components that run on every member
 - `crmd.dc`: the components that run only on the DC

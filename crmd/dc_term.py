@@ -46,7 +46,6 @@ from crmd.dc.outbox import (
     TakeRole,
     Write,
 )
-from crmd.dc.remote.action_routing import Routes
 from crmd.dc.remote.nodes import REMOTE_TIMER
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
@@ -144,9 +143,7 @@ class DcTerm:
             restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
         number = self._before.last_transition
-        execution = Execution(
-            outbox, term, self._me, settings.uuid, cib, number, resets, join, Routes(outbox, cib, join)
-        )
+        execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join)
         private = self._member.follower.private
         return Coordinator(
             outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._before.last_request
@@ -222,6 +219,8 @@ class DcTerm:
         Effects are performed one at a time, because any of them may end this node's term as DC and invalidate the rest.
         """
         if not self._open:
+            if not self._dc_outbox.effects:
+                self.coordinator.execution.claims.flush()
             self._open.extend(take(self._dc_outbox))
         if not self._open:
             return False
@@ -346,6 +345,7 @@ class DcTerm:
     def others_changed(self, change: OthersChanged, now: Milliseconds) -> None:
         """Abort the transition if an external CIB change affects scheduling."""
         self.coordinator.clients.dampening.check_delays(now)
+        self.coordinator.execution.claims.others_changed(change.patch)
         if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 

@@ -65,9 +65,11 @@ SERVICE_RELOADS = "service-reloads"
 """Capability: reloads a running service on request (`ReloadResource`)."""
 TRANSIENT_UTILIZATION = "transient-utilization"
 """Capability: stores transient attributes whose names begin with `#utilization:` as node capacity."""
+CLAIMS = "claims"
+"""Capability: maintains the claim ledger as DC (`crmd.claims`)."""
 ABILITIES = (
     LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS, REMOTE_NODES, DRILLS,
-    WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION,
+    WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION, CLAIMS,
 )  # fmt: skip
 """The capabilities added since release 0.1.
 
@@ -317,7 +319,7 @@ class LeaveOrder(msgspec.Struct, frozen=True, tag=True):
     key: str
     leave_running: bool = False
     """Whether remaining resources may keep running, because all members honour
-    `crmd.recorded.resources_left_running`.
+    `crmd.recorded.legacy_records`.
     """
 
 
@@ -430,13 +432,16 @@ class Rival(msgspec.Struct, frozen=True, tag=True):
     member: str
 
 
-class Sought(msgspec.Struct, frozen=True, tag=True):
+class Sought(msgspec.Struct, frozen=True, tag=True, omit_defaults=True):
     """A message in which a member notifies the DC that it lost its connection to a remote node and is trying to
     reconnect. Messages in transit may have been lost.
 
     If the member reconnects, the DC next receives the node's `RemoteState`. Otherwise it receives an operation result
     for the connection resource.
     """
+
+    left_empty: bool = False
+    """Whether the node announced a clean shutdown without resources, so that it needs no fencing."""
 
 
 class TryToReach(msgspec.Struct, frozen=True, tag=True):

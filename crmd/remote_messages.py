@@ -132,8 +132,11 @@ class Release(msgspec.Struct, frozen=True, tag=True):
     """
 
 
-class Here(msgspec.Struct, frozen=True, tag=True):
+class Here(msgspec.Struct, frozen=True, tag=True, omit_defaults=True):
     """The remote node's reply to a reachability probe (Knock) or keepalive (Beat)."""
+
+    leaves_empty: bool = False
+    """Set in the last message of a daemon that shuts down during maintenance and runs no resources."""
 
 
 class Owned(msgspec.Struct, frozen=True, tag=True):

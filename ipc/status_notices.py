@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import msgspec
 
 
@@ -19,6 +21,8 @@ class Topic(msgspec.Struct, frozen=True):
 Notices = dict[str, Topic]
 """The texts of notes, in display order, with their topics."""
 OTHER = Topic()
+CLAIM = "claim"
+"""The code of a notice that its subjects cannot start, because the service may still be active elsewhere."""
 
 
 def state_topic(name: str) -> Topic:
@@ -29,3 +33,9 @@ def state_topic(name: str) -> Topic:
 def migration_target_topic(resource: str) -> Topic:
     """Return the topic of the notice that a resource is unmanaged until the target of its live migration rejoins."""
     return Topic("migration-target", (resource,))
+
+
+def claim_notices(notices: Notices, resources: Iterable[str]) -> list[str]:
+    """Return the notices about the claims that block any of these primitives or clone instances."""
+    names = {name.partition(":")[0] for name in resources}
+    return [text for text, topic in notices.items() if topic.code == CLAIM and not names.isdisjoint(topic.subjects)]

@@ -1,4 +1,4 @@
-"""Extracts the reload action and the reloadable and private parameters from an agent's meta-data.
+"""Extracts the reload action and the reloadable, private and unique parameters from an agent's meta-data.
 
 The controller records them in the history as `op-force-restart` and `op-secure-params`. An OCF 1.1 agent has the action
 `reload-agent` and marks parameters as `reloadable`. If an OCF 1.0 agent has the action `reload`, every parameter that
@@ -64,7 +64,8 @@ def describe(metadata: str) -> ParsedMetadata:
     private = tuple(_name(each) for each in parameters if _is_set(each, "private"))
     if not private:
         private = tuple(_name(each) for each in parameters if _name(each) in _SECRETS_BY_CUSTOM)
-    return ParsedMetadata(AgentTraits(restart, private), reload, "reload" in actions)
+    unique = tuple(_name(each) for each in parameters if _is_set(each, "unique") or each.get("unique-group"))
+    return ParsedMetadata(AgentTraits(restart, private, unique or msgspec.UNSET), reload, "reload" in actions)
 
 
 def _name(parameter: ElementTree.Element) -> str:

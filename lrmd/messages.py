@@ -109,12 +109,14 @@ def inner_name(name: str) -> tuple[str, str]:
 
 
 class AgentTraits(msgspec.Struct, frozen=True):
-    """The parameters that an agent's meta-data declares as non-reloadable or private."""
+    """The parameters that an agent's meta-data declares as non-reloadable, private or unique."""
 
     restart_parameters: tuple[str, ...] | None = None
     """The parameters whose change requires a restart. None if the agent cannot reload at all."""
     private_parameters: tuple[str, ...] = ()
     """The parameters that hold secrets."""
+    unique_parameters: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The parameters that identify the object that the resource controls. Omitted if there are none."""
 
 
 # crmd -> lrmd

@@ -42,6 +42,14 @@ class Busy(NamedTuple):
     """The node of the operation. A live migration has one entry for each of its two nodes."""
 
 
+class Suspended(NamedTuple):
+    """The parts of the cluster that an administrator has taken out of management, and may change by hand."""
+
+    resources: frozenset[str] = frozenset()
+    """The IDs of the primitives that are configured as unmanaged or in maintenance."""
+    nodes: frozenset[str] = frozenset()
+
+
 class ResourceRef(msgspec.Struct, array_like=True):
     """The resource of an action, corresponding to the action's `primitive` child in the XML graph."""
 
@@ -85,6 +93,8 @@ class Action(msgspec.Struct, array_like=True):
     """For a start or promotion: the connecting remote nodes on which the resource may run but is never probed."""
     resolves_migration: bool = False
     """Whether this action ends a live migration or determines its outcome, so that the scheduler must run again."""
+    precedes_fencing: bool = False
+    """Whether the resource's `requires` option lets it become active before a lost node is fenced."""
 
 
 class Synapse(msgspec.Struct, array_like=True):
@@ -116,3 +126,4 @@ class Graph(msgspec.Struct, array_like=True):
     stonith_timeout: str = "60s"
     outside: tuple[Action, ...] = ()
     """Inputs that are not in the graph, so that their synapses never start. They are needed for the XML graph."""
+    suspended: Suspended = Suspended()

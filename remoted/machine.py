@@ -383,6 +383,8 @@ class RemoteMachine:
         self._stop_executor(EmptyExecutor(reason, ends=self._stopping))
 
     def _end(self, *, leave_running: bool) -> None:
+        if leave_running and self._owner is not None and self._owner.joined and not self._node.active.names():
+            self._out.append(ToMember(self._owner.link, Here(leaves_empty=True)))
         self._disown("")
         if not leave_running:
             self._set_lease(REVOKED_LEASE)

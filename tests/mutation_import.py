@@ -6,6 +6,9 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from pathlib import Path
 from types import CodeType, ModuleType
 
+WITHOUT_GATE = ("crmd/claims/gate.py", "if conflicts:", "if False:")
+"""Disables the claim gate, which would otherwise prevent the harm that many other mutations cause."""
+
 
 def mutated_code(path: Path, right: str, wrong: str) -> CodeType:
     """Compile a file with `right` replaced by `wrong`. Raises ImportError unless `right` occurs exactly once."""

@@ -13,6 +13,7 @@ from cib.access.element_permissions import Mark, Marks
 from cib.catalogue.object_kinds import OBJECTS
 from cib.document import Document
 from cib.tree.xml import Element, elements, finder, name_of
+from cib.typed_views.claims import records_of
 from cib.validation.id_integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, base_name
 
@@ -135,7 +136,7 @@ def _named_by(element: Element) -> Iterator[str]:
 
 
 def _node_records(document: Document, resources: set[str]) -> list[Element]:
-    """Return the operation histories and node attributes that belong to the given resources."""
+    """Return the operation histories, claims and node attributes that belong to the given resources."""
     found = []
     status, nodes = document.section("status"), document.section("nodes")
     if status is not None:
@@ -143,7 +144,7 @@ def _node_records(document: Document, resources: set[str]) -> list[Element]:
     for section in (status, nodes):
         pairs = section.iter("nvpair") if section is not None else ()
         found += [pair for pair in pairs if _resource_of(pair.get("name", "")) in resources]
-    return found
+    return [*found, *records_of(document, resources)]
 
 
 def _resource_of(attribute: str) -> str:

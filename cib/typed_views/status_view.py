@@ -5,6 +5,7 @@ Elements are looked up by id, so the cost depends only on the size of the result
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 import msgspec
@@ -152,6 +153,32 @@ def history_attributes(document: Document, node_id: str, resource: str) -> dict[
     """Return the attributes of a resource's `lrm_resource` element on a node. The result is empty if there is none."""
     element = _history(document, node_id, resource)
     return {} if element is None else dict(element.items())
+
+
+def without_results(document: Document, node_id: str, resources: Iterable[str]) -> dict[str, str]:
+    """Return the given resources that have no operation result on a node, each with its `last-role` or "".
+
+    The result is empty if the node has no `node_state`.
+    """
+    if document.find(path := f"/cib/status/node_state[@id='{node_id}']") is None:
+        return {}
+    block, found = document.find(f"{path}/lrm[@id='{node_id}']/lrm_resources"), {}
+    for name in resources:
+        history = None if block is None else document.child(block, "lrm_resource", name)
+        if history is None or not len(history):
+            found[name] = "" if history is None else history.get("last-role", "")
+    return found
+
+
+def erased_histories(document: Document) -> list[tuple[str, str]]:
+    """Return the node name and resource of each history that consists only of a `last-role`, except connections."""
+    found = _ERASED(document.root)
+    return [
+        (state.get("uname", ""), each.get("id", "")) for each in found for state in each.iterancestors("node_state")
+    ]
+
+
+_ERASED = finder("status/node_state/lrm/lrm_resources/lrm_resource[@last-role][not(*)][@type != 'remote']")
 
 
 def erased_resources(document: Document, node_id: str) -> frozenset[str]:

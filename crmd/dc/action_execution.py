@@ -1,10 +1,11 @@
 """Executes the actions of transitions on the DC and processes their results.
 
-Three rules make this safe:
+Four rules make this safe:
 
 1. A result is written to the CIB before it confirms an action.
 2. An action that requires a node to be down waits until the fencing has succeeded and is recorded.
 3. No action starts if it depends on an operation in flight, even one from an aborted transition or an earlier DC.
+4. No action starts if it conflicts with a claim, and its own claim is written first (`crmd.claims`).
 
 The DC waits for quick operations. During a slow operation it schedules only the unrelated resources, and it runs the
 scheduler again when the operation finishes.
@@ -15,21 +16,27 @@ from __future__ import annotations
 from typing import Literal
 
 from cib.requests import Request
+from cib.typed_views.claims import ClaimKey
 from cib.values.attribute_names import failures_of
 from cib.values.scalars import INFINITY
+from crmd.claims.gate import Gate
+from crmd.claims.ledger import Ledger
 from crmd.dc.abort_reasons import Due
+from crmd.dc.blocked_actions import BlockedActions
+from crmd.dc.claim_upkeep import ClaimUpkeep
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FencingRequests
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.in_flight_load import Load
 from crmd.dc.join import Join
 from crmd.dc.operations_of_previous_dc import InheritedOperations
-from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
+from crmd.dc.outbox import ActionWritten, ClaimsSaved, ClaimsWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import InFlightOperation, under_way_since
 from crmd.dc.remote import bundle_node_mapping
 from crmd.dc.remote.action_routing import Routes
 from crmd.dc.remote.bundle_node_mapping import NodeReport
 from crmd.dc.remote.session import LinkLost
 from crmd.dc.remote.transition_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
+from crmd.dc.reprobing import Reprobing
 from crmd.dc.result_classification import FailureOffsets, Judgement, describe_result, is_inconclusive_probe, judge
 from crmd.dc.results import ResultIntake
 from crmd.dc.start_states import StartStates
@@ -53,9 +60,9 @@ from crmd.peer_messages import (
 )
 from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.graph_filters import without
 from crmd.recorded.remote_node_states import Container
 from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
-from crmd.recorded.resources_left_running import without
 from crmd.recorded.transition_actions import (
     RSC_OP,
     TransitionKey,
@@ -100,8 +107,9 @@ class Execution:
         first_transition: int,
         resets: ClusterFencingStatus,
         join: Join,
-        routes: Routes,
     ) -> None:
+        self.ledger = ledger = Ledger(cib)
+        self.routes = routes = Routes(outbox, cib, join, ledger)
         self._outbox = outbox
         self._term = term
         self._me = me
@@ -124,7 +132,7 @@ class Execution:
         self._offsets = FailureOffsets()
         self._adopted = InheritedOperations(outbox, self._load)
         self.results = ResultIntake(outbox, cib, routes, self)
-        self.fencings = FencingRequests(outbox, me, cib, resets, self, join.joined, routes)
+        self.fencings = FencingRequests(outbox, me, cib, resets, self, join.joined, routes, ledger)
         self._recompute = Due.NOT
         self.disturbed_at: Milliseconds | None = None
         """The time of the first event since the last scheduler run, or None."""
@@ -132,10 +140,19 @@ class Execution:
         self.loops: Notices = {}
         """The notice about the ordering loop that blocked the last transition, if any."""
         self.unfinished = 0
-        """The number of actions that the last transition did not complete."""
+        """The number of actions that the last transition did not complete, except those that a claim blocked."""
         self._join = join
-        self.routes = routes
         self.start_states = StartStates(outbox, cib, routes)
+        self._gate = Gate(ledger, cib, routes.accepts_requests)
+        self.claims = ClaimUpkeep(outbox, me, cib, join, routes, ledger)
+        self.reprobing = Reprobing(outbox, cib, routes, ledger, self.claims, self.stamp)
+        self.blocked = BlockedActions(outbox, cib, routes, ledger, self.reprobing)
+        self._replan = ""
+        """The reason why the results that are being written must abort the transition, if any."""
+
+    def stamp(self) -> OrderStamp:
+        """Return the stamp for an action request that is sent now."""
+        return OrderStamp(self._term.view, self._term.round, self._me, self.number)
 
     def set_node_options(self, node: str, report: JoinRequest | RemoteState) -> None:
         """Store the node options that a member or remote node reported in its join."""
@@ -280,7 +297,7 @@ class Execution:
         self._older = self._open
         self.number += 1
         limit = self._cib.options().node_action_limit
-        self._transition = Transition(self._steps, self.number, graph, self._uuid, self._load, limit)
+        self._transition = Transition(self._steps, self.number, graph, self._uuid, self._load, limit, self._admit)
         self._offsets = FailureOffsets(graph.failed_start_offset, graph.failed_stop_offset)
         actions = [action for synapse in graph.synapses for action in synapse.actions]
         self.repetition.decided(actions)
@@ -288,6 +305,7 @@ class Execution:
             # An empty transition is complete at once, and can be neither aborted nor left unfinished.
             self.unfinished, self.loops = 0, {}
             self._transition.over = True
+            self.blocked.resolve((), is_busy=False)
         return len(actions)
 
     def start(self, now: Milliseconds) -> None:
@@ -389,7 +407,11 @@ class Execution:
             )
             self._adopted.adopt(node, found, now)
             if self._runs_on(node, host):
-                self.results.missed(node, tuple(part.results), part.table(table))
+                if (own := part.table(table)) is not None:
+                    self.ledger.reported(node, own)
+                self.results.missed(node, tuple(part.results), own)
+                for operation in part.in_flight:
+                    self.ledger.requested(node, operation)
             elif part.results:
                 self.routes.send(host, Recorded(tuple(map(result_key, part.results))))
 
@@ -428,26 +450,70 @@ class Execution:
     def _completed(self, effect: Completed) -> None:
         if self._transition is not None and self._transition.number == effect.transition:
             self.repetition.on_transition_end(in_vain=self._transition.in_vain)
-            self.unfinished = effect.unfinished
+            behind_claims = {action.id for action, _ in self._transition.rejected}
+            if behind_claims:
+                without(self._transition.graph, behind_claims)
+            self.unfinished = effect.unfinished - len(behind_claims)
             known, self.loops = self.loops, loop_notices(self._transition.ordering_loop())
             for text in self.loops.keys() - known.keys():
                 self._outbox.note("error", "transition.loop", text)
+            if not effect.aborted and self.blocked.resolve(self._transition.rejected, is_busy=bool(self._excluded)):
+                self._recompute = Due.NOW
         ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
         if any(_needs_follow_up(each) for each in ended):
             self._recompute = Due.NOW
         self._outbox.put(transition_ended(effect))
+
+    # Claims
+
+    def _admit(self, action: Action, key: str, may_delay: bool) -> ClaimKey | None:
+        claim = None
+        if action.kind == PSEUDO_EVENT and action.task == "stonith":
+            claim = self._gate.running_launcher(action.node_name or "")
+        elif action.kind == RSC_OP and action.resource is not None:
+            claim = self._gate.admit(action, operation_of(action, key), may_delay=may_delay or bool(self._excluded))
+        return claim.key if claim else None
+
+    def update_claim(self, node: str, result: Finished) -> list[Request]:
+        """Apply a result to the claim ledger, and return further requests to write together with the result."""
+        name = result.operation.resource
+        if result.operation.action == "stop" and (claim := self.ledger.get(node, name)):
+            for twin in self.ledger.twins_of(claim):
+                self.reprobing.request(*twin.key)
+                self._replan = f"the stop of {name} may also have stopped {twin.resource} on {node}"
+        self.ledger.finished(node, result)
+        if requests := self.reprobing.restored_failure(node, result):
+            self._replan = f"the last failure of {name} on {node} still applies"
+        return requests
+
+    def claims_written(self, purpose: ClaimsWritten, ok: bool, now: Milliseconds) -> None:
+        """Send the requests whose claims are now in the CIB, and retry the actions that the changed claims blocked."""
+        if not ok:
+            self.claims.write_failed()
+        for node, order in purpose.orders:
+            key = TransitionKey.parse(order.operation.transition_key)
+            action = self.in_flight(key.transition, key.action) if key else None
+            if action is not None and ok:
+                self.routes.send(node, order)
+            elif action is not None:
+                self._failed(action, order.operation.transition_key, "its claim could not be written to the CIB", now)
+        for transition in self._open:
+            transition.claims_changed(purpose.changed, now)
+        self._process_effects(now)
+        if not self.blocked.claims.isdisjoint(purpose.changed):
+            self.request_scheduler_run(now)
 
     # Executing actions
 
     def run_outside_transition(self, node: str, operation: Operation, now: Milliseconds) -> None:
         """Request an operation while the cluster is idle. Its resource is not scheduled until the operation ends."""
         self._adopted.add(node, (InFlightOperation(node, operation, now),), now)
-        self.routes.send(node, Order(OrderStamp(self._term.view, self._term.round, self._me, self.number), operation))
+        self.routes.send(node, Order(self.stamp(), operation))
         self.request_scheduler_run(now)  # The DC is no longer idle.
 
     def _fire(self, action: Action, key: str, now: Milliseconds) -> None:
         node = action.node_name or ""
-        stamp = OrderStamp(self._term.view, self._term.round, self._me, self.number)
+        stamp = self.stamp()
         if action.kind == CRM_EVENT:
             self._fire_event(action, key, stamp, now)
         elif action.kind == PSEUDO_EVENT:
@@ -473,7 +539,9 @@ class Execution:
             self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
         else:
             self._log_request(action, key, node)
-            self.routes.send(node, Order(stamp, operation_of(action, key)))
+            order = Order(stamp, operation_of(action, key))
+            has_claim = self.ledger.unanswered.get((node, order.operation.resource)) == key
+            (self.claims.send_after_write if has_claim else self.routes.send)(node, order)
 
     def _log_request(self, action: Action, key: str, node: str) -> None:
         """Log that the DC has asked a node to run an action.
@@ -502,10 +570,13 @@ class Execution:
                 self._outbox.note(
                     "notice", "order.leave", f"{node} can now shut down: its managed resources have stopped", node=node
                 )
-                if self._join.joined(node):
-                    self._outbox.send(node, LeaveOrder(stamp, key, self._join.all_support(LEFT_RUNNING)))
-                else:
+                order = LeaveOrder(stamp, key, self._join.all_support(LEFT_RUNNING))
+                if not self._join.joined(node):
                     self._failed(action, key, f"{node} is not available to run actions", now)
+                elif requests := self.claims.before_shutdown(node):
+                    self._outbox.write(ClaimsSaved((node, order)), requests, force=True)
+                else:
+                    self._outbox.send(node, order)
             case "clear_failcount":
                 names = failures_of(self._cib.transient(node), resource)
                 recorded = clear_last_failure(self._cib, node, resource)
@@ -611,6 +682,9 @@ class Execution:
         """
         operation = result.operation
         what = f"{operation.resource}_{operation.action}_{operation.interval_ms} on {node}"
+        if reason := self._replan:
+            self._replan = ""
+            self.abort(reason, now)
         if judgement.verdict == "known":
             return
         transition = self._transition_for_result(result)

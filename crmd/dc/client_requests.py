@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+
+from msgspec import structs
 
 from cib.status import is_recorded_failure
-from cib.typed_views.status_view import HistoryEntryView, erased_resources
+from cib.typed_views.status_view import HistoryEntryView
 from cib.typed_views.status_view import remote_states as recorded_states
 from cib.values.attribute_names import FailureName, base_name, failures_of, scores_of
+from crmd.claims import storage
 from crmd.dc.action_execution import Execution
 from crmd.dc.attribute_dampening import Dampening
 from crmd.dc.ha_cf_rollout import FileChanges
@@ -29,11 +32,10 @@ from crmd.peer_messages import ForgetOrder, Forward, ForwardAnswer, OrderDone, T
 from crmd.recorded import remote_node_states, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.live_migrations import may_arrive
-from crmd.recorded.operation_history import may_run, runs
-from crmd.recorded.resource_cleanup import configured_names, delete_resource_state, names_within
+from crmd.recorded.operation_history import has_failed_stop, runs
+from crmd.recorded.resource_cleanup import configured_names, connection_placeholder, delete_resource_state, names_within
 from ipc.time_units import Milliseconds
 from lrmd.action_types import announces_migration
-from lrmd.messages import OrderStamp
 from pengine.graph import MAY_ARRIVE_FROM
 from stonith.device import FenceAction
 from stonith.events import FencingDone
@@ -53,7 +55,7 @@ class _Cleanup:
     resource: str
     request: CleanupResource
     for_good: bool
-    """Whether the cluster stops tracking this deleted resource, even if it is active."""
+    """Whether the cluster abandons this deleted resource, even if it is active."""
 
 
 @dataclass(slots=True)
@@ -70,7 +72,7 @@ class _CleanupExceptions:
     awaited: list[str] = field(default_factory=list)
     """Resources that were skipped because they may be migrating to the node, where a probe would be premature."""
     left_running: list[str] = field(default_factory=list)
-    """Resources that were skipped because they were left running on a remote node, which cannot be probed."""
+    """Resources that were skipped because they may be active on a node that cannot be probed."""
 
 
 class DcClients:
@@ -182,49 +184,42 @@ class DcClients:
         for node in (*self._cib.node_rows(), *remotes):
             if request.node and node != request.node:
                 continue
-            left_running = remote_node_states.left_running(self._cib, node)
             for resource in self._resources_on(node, request, configured):
-                for_good = base_name(resource) not in configured
-                if for_good:
-                    gone = self._gone.setdefault((origin, number), _CleanupExceptions())
-                    is_active = runs(self._cib.history(node, resource)) or resource in self._erased(node)
-                    if is_active and (not request.resource or self._stops_removed(node)):
-                        gone.kept.append(f"{resource} on {node}")
-                        continue
-                    if not request.resource and may_run(self._cib.history(node, resource)):
-                        for_good = False  # Only the failure is cleared, so the scheduler retries the stop.
-                        gone.kept.append(f"{resource} on {node}")
-                    else:
-                        self._note_gone(gone, node, resource)
-                elif self._is_awaited(node, resource):
-                    self._gone.setdefault((origin, number), _CleanupExceptions()).awaited.append(
-                        f"{resource} on {node}"
-                    )
-                    continue
-                elif resource in left_running:
-                    skipped = self._gone.setdefault((origin, number), _CleanupExceptions())
-                    skipped.left_running.append(f"{resource} on {node}")
-                    continue
-                found += 1
-                self._start_cleanup(_Cleanup(origin, number, node, resource, request, for_good))
+                is_deleted = base_name(resource) not in configured
+                if cleanup := self._plan(_Cleanup(origin, number, node, resource, request, is_deleted)):
+                    found += 1
+                    self._start_cleanup(cleanup)
         if not found:
             text = f"nothing to clean up for {request.resource or 'any resource'}"
             gone = self._gone.pop((origin, number), _CleanupExceptions())
             self._answer(origin, number, Done(request.id, text + _describe_skipped(gone)))
 
-    def _erased(self, node: str) -> frozenset[str]:
-        return erased_resources(self._cib.document, self._cib.id_of(node))
-
-    def _stops_removed(self, node: str) -> bool:
-        """Return whether the cluster will stop orphaned resources (deleted from the configuration) on this node.
-
-        In that case, a cleanup must keep an orphan's operation history, so that the orphan is still stopped. This
-        applies even to a cleanup of that specific resource, which may have been requested before the resource was
-        deleted.
-        """
-        options = self._cib.options()
-        is_here = self._join.find(node) is not None or self._execution.routes.accepts_requests(node)
-        return options.stop_removed_resources and not options.maintenance_mode and is_here
+    def _plan(self, cleanup: _Cleanup) -> _Cleanup | None:
+        """Return the cleanup to perform, or None if the history must be kept. Exceptions are noted for the reply."""
+        node, resource = cleanup.node, cleanup.resource
+        remarks = self._gone.setdefault((cleanup.origin, cleanup.number), _CleanupExceptions())
+        claim, place = self._execution.ledger.get(node, resource), f"{resource} on {node}"
+        history = self._cib.history(node, resource)
+        if claim is not None and not self._execution.routes.accepts_requests(node):
+            remarks.left_running.append(place)
+            return None
+        if self._is_awaited(node, resource):
+            remarks.awaited.append(place)
+            return None
+        if not cleanup.for_good:
+            return cleanup
+        if claim is not None or runs(history):  # A deleted connection or fence device has no claim.
+            is_busy = resource in self._execution.resources_in_flight(node)
+            stop_failed = has_failed_stop(history) and not is_busy
+            options = self._cib.options()
+            will_stop = options.stop_removed_resources and not options.maintenance_mode and not stop_failed
+            if is_busy or will_stop or not cleanup.request.resource:
+                remarks.kept.append(place)
+                # Clearing only the failure makes the scheduler retry the stop.
+                return replace(cleanup, for_good=False) if stop_failed else None
+            remarks.may_run.append(place)
+        remarks.names[resource] = None
+        return cleanup
 
     def _is_awaited(self, node: str, resource: str) -> bool:
         """Return whether a live migration of the resource to `node` may be in progress.
@@ -238,11 +233,6 @@ class DcClients:
             for each in self._execution.under_way()
         )
 
-    def _note_gone(self, gone: _CleanupExceptions, node: str, resource: str) -> None:
-        gone.names[resource] = None
-        if may_run(self._cib.history(node, resource)) or resource in self._erased(node):
-            gone.may_run.append(f"{resource} on {node}")
-
     def _resources_on(self, node: str, request: CleanupResource, configured: set[str]) -> list[str]:
         wanted = self._names(request.resource)
         entries, attributes = self._cib.history(node), self._cib.transient(node)
@@ -251,7 +241,8 @@ class DcClients:
         failed = {parsed.resource for parsed in map(FailureName.parse, counted) if parsed is not None}
         if wanted is not None and not wanted & configured:
             # Remove all state of a deleted resource, because no later result will replace it.
-            failed |= {name for name in wanted if scores_of(attributes, name)} | self._erased(node)
+            failed |= {name for name in wanted if scores_of(attributes, name)}
+            failed |= {each.resource for each in self._execution.ledger.on_node(node) if not each.abandoned}
         elif not request.refresh:
             failed |= {base_name(entry.resource) for entry in entries if _is_selected_failure(entry, request)}
             names = dict.fromkeys(name for name in names if base_name(name) in failed)
@@ -270,7 +261,7 @@ class DcClients:
         key = f"{CLEANUP}{self._term.view}.{self._term.round}.{self._last}"
         self._cleanups[key] = cleanup
         if self._execution.routes.accepts_requests(cleanup.node):
-            stamp = OrderStamp(self._term.view, self._term.round, self._term.dc, self._execution.number)
+            stamp = self._execution.stamp()
             self._execution.routes.send(
                 cleanup.node, ForgetOrder(stamp, key, cleanup.resource, for_good=cleanup.for_good)
             )
@@ -291,10 +282,16 @@ class DcClients:
     def _write(self, key: str, cleanup: _Cleanup) -> None:
         request = cleanup.request
         requests = self._cib.clear_failures(cleanup.node, cleanup.resource, request.operation, request.interval_ms)
+        claim = self._execution.ledger.get(cleanup.node, cleanup.resource)
+        self._execution.reprobing.cleaned_up(cleanup.node, cleanup.resource)
         if cleanup.for_good:
             requests += delete_resource_state(self._cib, cleanup.node, cleanup.resource)
+            if claim is not None:
+                self._execution.ledger.put(structs.replace(claim, abandoned=True))
         else:
-            requests += self._cib.erase_for_probe(cleanup.node, cleanup.resource)
+            requests += self._cib.delete_resource_history(cleanup.node, cleanup.resource)
+            requests += storage.placeholder(self._cib.id_of(cleanup.node), claim)
+            requests += connection_placeholder(self._cib, cleanup.node, cleanup.resource)
         if not (request.refresh and request.node):
             requests += shutdown_locks.kept(self._cib, cleanup.node, cleanup.resource)
         self._outbox.write(CleanedUp(cleanup.origin, cleanup.number, key), requests)

@@ -28,6 +28,8 @@ from crmd.dc.outbox import (
     AdoptCib,
     AskOwnTable,
     AskSchedule,
+    ClaimsSaved,
+    ClaimsWritten,
     CleanedUp,
     DcOutbox,
     FencedRecorded,
@@ -60,7 +62,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded import other_cluster_manager
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.resources_left_running import withheld_notice, withhold, without_starts
+from crmd.recorded.graph_filters import without_starts
 from crmd.states import RECORDED, FsaInput, State
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
@@ -523,6 +525,7 @@ class Coordinator:
         """
         own = self._me.name not in self.recorded_members()
         self.execution.disturbed_at = None  # All members have reported, so skip transition-delay.
+        self.execution.claims.load()
         self.register.record(self._quorum, self._left, now)
         for member, relayed in self.remotes.joins.members_recorded(now):
             self.on_remote_message(member, relayed, now)
@@ -556,6 +559,12 @@ class Coordinator:
             return
         if requests := self._cib.stray_states():
             self._outbox.write(Upkeep("move node_state entries in the CIB to their nodes' new IDs"), requests)
+            return
+        if self.register.restore_erased():
+            return
+        if self.execution.claims.review(self._left, may_write_configuration=self._quorum.config_writes):
+            return
+        if self.execution.reprobing.erase_due(self.execution.busy_resources or ()):
             return
         if self.execution.start_states.apply(self._quorum, now):
             return
@@ -610,7 +619,7 @@ class Coordinator:
     def advice(self) -> Notices:
         """The DC's notices for the cluster status."""
         notices = {text: self._topics.get(text, OTHER) for text in (*self._notes, *self._plans)}
-        notices |= self.register.advice | self.remotes.advice | self.execution.loops
+        notices |= self.register.advice | self.remotes.advice | self.execution.loops | self.execution.blocked.notices
         if reason := self.execution.repetition.reason:
             notices[f"{reason[0].upper()}{reason[1:]}."] = Topic("repeating", self.execution.repetition.resources)
         return notices
@@ -634,19 +643,16 @@ class Coordinator:
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.all_busy_excluded:
             return
+        if self.execution.reprobing.management_resumed(graph.suspended):
+            return
         planned = graph
         graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)
-        # A member that is held back is not probed, so its mark still applies.
-        probed = self.register.probed()
-        absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)
-        graph, withheld = withhold(graph, absent, len(self._cib.node_names()))
-        if withheld:
-            notes = (*notes, withheld_notice(withheld))
         if self._only_stops:
             graph = without_starts(graph, len(self._cib.node_names()))
         if unprobed := self.register.unprobed:
             graph = without_starts(graph, len(self._cib.node_names()))
             notes = (*notes, f"No resources will be started until the fencing of {', '.join(unprobed)} has finished.")
+        probed = self.register.probed()
         if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
             graph = other_cluster_manager.probes_only(graph)
             notes, plans = (*notes, other_cluster_manager.passive_notice(elsewhere)), ()
@@ -709,6 +715,7 @@ class Coordinator:
         Also clean up the node attributes which record that a node stopped with resources still running, or was run by
         another cluster manager. They are deleted once the node's resources have been probed.
         """
+        self.execution.reprobing.idle()
         if not self.execution.unfinished:
             # The plan is complete. Drop it, so that the status does not say that a fenced node must be fenced.
             self._plans = ()
@@ -739,12 +746,12 @@ class Coordinator:
 
     def write_begins(self, purpose: Purpose) -> None:
         """Count a CIB write as pending, which delays the next scheduler run."""
-        if not isinstance(purpose, NodesEntered | StartStateWritten):
+        if not isinstance(purpose, NodesEntered | StartStateWritten | ClaimsSaved):
             self._writes += 1
 
     def written(self, purpose: Purpose, ok: bool, reason: str, now: Milliseconds) -> None:
         """Pass the result of a CIB write to the component that requested it."""
-        if not isinstance(purpose, NodesEntered | StartStateWritten):
+        if not isinstance(purpose, NodesEntered | StartStateWritten | ClaimsSaved):
             self._writes -= 1
         if not ok:
             self._outbox.note(
@@ -771,6 +778,11 @@ class Coordinator:
                 self.clients.cleaned_up(purpose, ok, now)
             case StartStateWritten(node):
                 self.execution.start_states.written(node, ok)
+            case ClaimsWritten():
+                self.execution.claims_written(purpose, ok, now)
+            case ClaimsSaved(leaving):
+                if leaving is not None:
+                    self._outbox.send(*leaving)
             case Upkeep() | NodesEntered():
                 pass
 
@@ -831,10 +843,12 @@ class Coordinator:
         """Return the members that need not report their full resource state again if this node is re-elected DC,
         because the CIB already has it.
 
-        A member with a "pending" operation in the CIB is not included. That entry may be wrong, because the member may
-        never have received the operation.
+        A member with a "pending" operation or an unanswered claim is not included. That record may be wrong, because
+        the member may never have received the operation.
         """
-        known = self.recorded_members()
+        known, hosts = self.recorded_members(), self.execution.routes.hosts()
+        for node, _ in self.execution.ledger.unanswered:
+            known.pop(hosts.get(node, node), None)
         for node, operation, _ in self.execution.under_way():
             if (
                 node in known

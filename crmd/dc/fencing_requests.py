@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
+from crmd.claims.ledger import Ledger
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.outbox import ActionWritten, DcOutbox, FencedRecorded, FenceTarget, Upkeep
 from crmd.dc.remote.action_routing import Routes
@@ -92,10 +93,12 @@ class FencingRequests:
         transitions: Transitions,
         joined: Callable[[str], bool],
         routes: Routes,
+        ledger: Ledger,
     ) -> None:
         """Create the tracker of the DC's fencing requests. `joined` returns whether a member has completed its join."""
         self._joined = joined
         self._routes = routes
+        self._ledger = ledger
         self._outbox = outbox
         self._me = me
         self._cib = cib
@@ -230,6 +233,7 @@ class FencingRequests:
             )
         if self._cib.has_migration_targets_to_probe(entry.target):
             self._transitions.abort(f"resources that were migrating from {entry.target} must be probed", now)
+        self._ledger.node_down(entry.target)
         down = self._routes.mark_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)
         self._outbox.write(FencedRecorded(entry.target), down)
 

@@ -150,13 +150,13 @@ class NodeRegister:
     def _may_run_something(self, name: str) -> bool:
         """Return whether the CIB indicates that a node may be running resources.
 
-        This is the case if the node is recorded as up, has an operation history, or left resources running when it
-        stopped. The history can be outdated even after a clean shutdown, because resources that are stopped while the
+        This is the case if the node is recorded as up, or has an operation history or a claim.
+        The history can be outdated even after a clean shutdown, because resources that are stopped while the
         controller is down are not recorded as stopped.
         """
         row = self._cib.node_row(name)
         is_up = row is None or row.in_ccm or row.online or row.expected_member
-        return bool(is_up or self._cib.history(name)) or any(mark.node == name for mark in self._cib.left_running())
+        return bool(is_up or self._cib.history(name) or self._execution.ledger.on_node(name))
 
     def _learn_down(self, name: str, now: Milliseconds) -> None:
         incarnation = self._resets.last_seen(name)
@@ -237,6 +237,23 @@ class NodeRegister:
         """Restore the record of the highest assigned node ID if a configuration change removed or lowered it."""
         if requests := self._cib.numbers.to_keep(self._cib.document):
             self._outbox.write(Upkeep("record the highest node ID"), requests)
+
+    def restore_erased(self) -> bool:
+        """Record a joined node again if a client has erased its state, and return whether there was one.
+
+        The scheduler would otherwise fence the healthy member as a node that it has never seen.
+        """
+        recorded = {name for name, row in self._cib.node_rows().items() if row.in_ccm or row.online}
+        missing = {each.member.name for each in self._join.members if not self._was_fenced(each.member)} - recorded
+        erased = [name for name in self._cib.node_names() if name in missing and self._join.joined(name)]
+        for name in erased:
+            requests = (
+                self._cib.member_held(name, idle=False) if self._gate.holds(name) else self._cib.member_joined(name)
+            )
+            self._outbox.write(JoinRecorded((name,)), requests)
+        if requests := self._execution.routes.restore_erased():
+            self._outbox.write(Upkeep("restore the state of a remote node"), requests)
+        return bool(erased or requests)
 
     def quorum(self, quorum: Quorum) -> None:
         """Record a change of quorum in the CIB.

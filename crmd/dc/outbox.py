@@ -7,8 +7,10 @@ import msgspec
 from cib.replica_messages import Settled
 from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
+from cib.typed_views.claims import ClaimKey
 from crmd.dc.result_classification import Judgement
 from crmd.outbox import Outbox
+from crmd.peer_messages import LeaveOrder, Order
 from crmd.states import FsaInput
 from lrmd.messages import Finished
 from pengine.graph import Busy
@@ -79,6 +81,19 @@ class StartStateWritten(msgspec.Struct, frozen=True, tag=True):
     node: str
 
 
+class ClaimsWritten(msgspec.Struct, frozen=True, tag=True):
+    """Identifies a CIB write of the claim ledger. `orders` holds the action requests that wait for it, by node."""
+
+    changed: tuple[ClaimKey, ...]
+    orders: tuple[tuple[str, Order], ...]
+
+
+class ClaimsSaved(msgspec.Struct, frozen=True, tag=True):
+    """Identifies a write of claims to the configuration. A member's shutdown may wait for it, but not the scheduler."""
+
+    leaving: tuple[str, LeaveOrder] | None = None
+
+
 class Upkeep(msgspec.Struct, frozen=True, tag=True):
     """Identifies a housekeeping CIB write whose result no component needs. `what` is a label for debugging."""
 
@@ -87,7 +102,7 @@ class Upkeep(msgspec.Struct, frozen=True, tag=True):
 
 Purpose = (
     JoinRecorded | ResultsRecorded | ActionWritten | FencedRecorded | CleanedUp | PrivateWritten | NodesEntered | Upkeep
-    | StartStateWritten
+    | StartStateWritten | ClaimsWritten | ClaimsSaved
 )  # fmt: skip
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Protocol
 
+from cib.requests import Request
 from cib.status import recorded_task
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc.outbox import DcOutbox, ResultsRecorded
@@ -40,6 +41,9 @@ class ResultHandler(Protocol):
 
     def judge(self, node: str, result: Finished) -> Judgement:
         """Classify a result against the transition that requested it."""
+
+    def update_claim(self, node: str, result: Finished) -> list[Request]:
+        """Apply a result to the claim ledger, and return further requests to write together with the result."""
 
     def result_recorded(self, node: str, result: Finished) -> None:
         """Stop waiting for an operation whose result is now in the CIB."""
@@ -164,6 +168,7 @@ class ResultIntake:
             if result in placed:
                 requests += self._cib.record_result(node, result)
                 requests += shutdown_locks.after_result(self._cib, node, result)
+                requests += self._judges.update_claim(node, result)
             else:
                 requests += live_migrations.left_out(self._cib, result)
             requests += self._routes.after_result(node, result)

@@ -9,11 +9,13 @@ newer transition runs.
 from __future__ import annotations
 
 import heapq
+from collections.abc import Callable, Iterable
 from enum import Enum
 from graphlib import CycleError, TopologicalSorter
 
 import msgspec
 
+from cib.typed_views.claims import ClaimKey
 from cib.values.scalars import INFINITY
 from crmd.dc.in_flight_load import PROBES_MAX, Limit, Load, limits_of
 from crmd.outbox import Outbox
@@ -51,6 +53,8 @@ class Completed(msgspec.Struct, frozen=True, tag=True):
 
 
 TransitionEffect = Fire | Completed
+Admit = Callable[[Action, str, bool], ClaimKey | None]
+"""Returns the claim that blocks an action, given its transition key and whether other actions can still run."""
 
 
 class Progress(Enum):
@@ -76,6 +80,7 @@ class Transition:
         uuid: str,
         load: Load | None = None,
         node_action_limit: int = 0,
+        admit: Admit = lambda *_: None,
     ) -> None:
         """Prepare a transition graph for execution.
 
@@ -108,6 +113,9 @@ class Transition:
         """The start time of each action in flight, in start order."""
         self._blocked: dict[Limit, list[tuple[int, int]]] = {}
         """For each concurrency limit, a heap of the actions that wait for one of its slots."""
+        self._admit = admit
+        self._rejected: dict[ClaimKey, list[tuple[int, int]]] = {}
+        """For each claim, the actions that wait for its release."""
         for position, synapse in enumerate(graph.synapses):
             self._read(position, synapse)
 
@@ -138,7 +146,9 @@ class Transition:
     def unfinished(self) -> tuple[Action, ...]:
         """The actions in flight and those that may still start, excluding pseudo-actions."""
         waiting = [*self._in_flight, *(identity for _, identity in self._ready)]
-        waiting += [identity for blocked in self._blocked.values() for _, identity in blocked]
+        waiting += [
+            identity for blocked in (*self._blocked.values(), *self._rejected.values()) for _, identity in blocked
+        ]
         found = dict.fromkeys(waiting)
         while waiting:
             after = (each for each in self._needed_by.get(waiting.pop(), ()) if each not in found)
@@ -185,6 +195,11 @@ class Transition:
         """The ids of the actions that have not started."""
         return {identity for identity, progress in self._progress.items() if progress is Progress.WAITING}
 
+    @property
+    def rejected(self) -> list[tuple[Action, ClaimKey]]:
+        """The actions that wait for the release of a claim, each with that claim."""
+        return [(self._actions[identity], key) for key, entries in self._rejected.items() for _, identity in entries]
+
     def ordering_loop(self) -> list[Action]:
         """Return actions that wait for each other in a loop, in order, or an empty list if there is no loop."""
         try:
@@ -220,6 +235,17 @@ class Transition:
         if self._begun:
             self._advance(now)
 
+    def claims_changed(self, keys: Iterable[ClaimKey], now: Milliseconds) -> None:
+        """Check the actions that wait for these claims again."""
+        if self._rejected:
+            self._retry(keys)
+            self._advance(now)
+
+    def _retry(self, keys: Iterable[ClaimKey]) -> None:
+        for key in keys:
+            for entry in self._rejected.pop(key, ()):
+                heapq.heappush(self._ready, entry)
+
     def confirm(self, identity: int, now: Milliseconds) -> None:
         """Mark a running action as successful, and start the actions that waited for it.
 
@@ -241,6 +267,7 @@ class Transition:
         """Prevent all actions with a priority below `priority` from starting."""
         if priority > self._abort_priority and not self.over:
             self._abort_priority = priority
+            self._retry(list(self._rejected))
             self.aborted = self.aborted or reason
             self._blocked = {
                 limit: sorted(entry for entry in blocked if self._synapse_of[entry[1]].priority >= priority)
@@ -275,22 +302,30 @@ class Transition:
     def _advance(self, now: Milliseconds) -> None:
         if self.over:
             return
+        self._start_ready(now, may_delay=True)
+        if self._rejected and not self._in_flight:
+            self._retry(list(self._rejected))
+            self._start_ready(now, may_delay=False)
+        if not self._in_flight and not any(self._blocked.values()):
+            self.over = True
+            unfinished = sum(progress is not Progress.CONFIRMED for progress in self._progress.values())
+            self._outbox.put(Completed(self.number, self.aborted, unfinished))
+
+    def _start_ready(self, now: Milliseconds, *, may_delay: bool) -> None:
         self._unblock()
         while self._ready:
             entry = heapq.heappop(self._ready)
             action = self._actions[entry[1]]
             if self._synapse_of[action.id].priority >= self._abort_priority:
                 reached = next((limit for limit in limits_of(action) if self._free_slots(limit) <= 0), None)
-                if reached is None:
-                    self._fire(action, now)
-                else:
+                if reached is not None:
                     heapq.heappush(self._blocked.setdefault(reached, []), entry)
+                elif claim := self._admit(action, self.key(action), may_delay):
+                    self._rejected.setdefault(claim, []).append(entry)
+                else:
+                    self._fire(action, now)
             if not self._ready:
                 self._unblock()  # A slot is still free if its action was blocked again by another limit.
-        if not self._in_flight and not any(self._blocked.values()):
-            self.over = True
-            unfinished = sum(progress is not Progress.CONFIRMED for progress in self._progress.values())
-            self._outbox.put(Completed(self.number, self.aborted, unfinished))
 
     def _unblock(self) -> None:
         """Make one waiting action ready for each free slot."""

@@ -42,7 +42,7 @@ from crmd.recorded.remote_connection_results import (
     is_of_bundle,
     is_of_guest,
 )
-from crmd.recorded.remote_node_states import state_of
+from crmd.recorded.remote_node_states import STOPPED_THERE, state_of
 from crmd.remote_messages import (
     Beat,
     Claim,
@@ -83,6 +83,8 @@ class _Search:
     reached_by: dict[str, None] = field(default_factory=dict)
     owned: str = ""
     """The reason that the remote node gave for rejecting the last claim."""
+    in_maintenance: bool = False
+    """Whether the node was in maintenance at the last step. The time limit starts again when maintenance ends."""
 
 
 @dataclass(slots=True)
@@ -274,6 +276,9 @@ class Connections:
                 self._link_ended(connection, event, now)
             case FromLink(message=Owned(reason)):
                 self._owned(connection, reason, now)
+            case FromLink(message=Here(leaves_empty=True)) if connection.search is None:
+                self._lost(connection, STOPPED_THERE, now, left_empty=True)
+                self.advance(now)
             case FromLink(message=message) if not isinstance(message, Here | Owned):
                 linked = connection.search is not None and isinstance(message, RemoteState)
                 if linked:
@@ -332,7 +337,7 @@ class Connections:
         else:
             self._end(name, ConnectionEnd.OWNED, reason, now)
 
-    def _lost(self, connection: _Connection, reason: str, now: Milliseconds) -> None:
+    def _lost(self, connection: _Connection, reason: str, now: Milliseconds, *, left_empty: bool = False) -> None:
         name = connection.operation.resource
         if connection.handed_over:
             self._release(name)
@@ -343,7 +348,7 @@ class Connections:
         connection.search = _Search(now, now + self._silence_ms, self._silence_ms)
         connection.dialer.reset(now)
         if self._serves():
-            self._outbox.put(TellDc(OfRemote(name, Sought())))
+            self._outbox.put(TellDc(OfRemote(name, Sought(left_empty))))
 
     # searches
 
@@ -378,7 +383,9 @@ class Connections:
         for name, connection in list(self._held.items()):
             if (search := connection.search) is None:
                 continue
-            if search.until <= now and (not self._serves() or self._is_left_alone(connection)):
+            was_in_maintenance, search.in_maintenance = search.in_maintenance, self._is_left_alone(connection)
+            is_resumed = was_in_maintenance and not search.in_maintenance
+            if is_resumed or (search.until <= now and (not self._serves() or search.in_maintenance)):
                 search.until, search.asked = now + search.for_ms, False
             if search.until <= now and search.asked and not (search.passed_on or search.owned or search.reached_by):
                 search.until, search.asked = now + self._silence_ms, False

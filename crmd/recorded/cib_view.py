@@ -46,11 +46,11 @@ from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.parameter_digests import operation_digest, restart_digest, secure_digest
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
-from crmd.recorded import last_known_roles, live_migrations, other_cluster_manager
+from crmd.recorded import live_migrations, other_cluster_manager
+from crmd.recorded.legacy_records import LeftResource, LeftRunningMark, marks, to_text
 from crmd.recorded.node_ids import NodeNumbers
 from crmd.recorded.operation_history import kept
 from crmd.recorded.property_rules import PropertyRules
-from crmd.recorded.resources_left_running import LeftResource, LeftRunningMark, marks, to_text
 from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
 from lrmd.action_types import CHANGES_STATE
@@ -237,8 +237,7 @@ class CibView:
             newest = self.newest_call_id(name, resource)
             if newest > result.call_id:
                 return []
-            erased = self.delete_resource_history(name, resource) if self.history(name, resource) else []
-            return [*erased, *last_known_roles.after_lost(self.document, self.id_of(name), result.operation)]
+            return self.delete_resource_history(name, resource) if self.history(name, resource) else []
         record = _record(name, result)
         requests = [*live_migrations.ended_by(self, name, result), *self._enter(name, result, record)]
         if result.operation.interval_ms and status.failed(record):
@@ -280,7 +279,7 @@ class CibView:
         if entry is None:
             return []
         if not entry.interval_ms:
-            return self.erase_for_probe(name, resource)
+            return self.delete_resource_history(name, resource)
         return [status.delete_history_entry(self.id_of(name), resource, entry.entry)]
 
     def record_pending(self, name: str, operation: Operation, since: int) -> list[Request]:
@@ -314,16 +313,7 @@ class CibView:
             results = kept(state)
             if results and not state.unknown:
                 resources.append((_resource(results[-1]), tuple(_record(name, result) for result in results)))
-        node_id = self.id_of(name)
-        return [
-            *status.replace_history(node_id, resources),
-            *last_known_roles.from_table(self.document, node_id, table),
-        ]
-
-    def erase_for_probe(self, name: str, resource: str) -> list[Request]:
-        """Erase a resource's history on a node, but keep the fact that the resource may be active there."""
-        role = last_known_roles.from_history(self.document, self.id_of(name), resource)
-        return [*self.delete_resource_history(name, resource), *role]
+        return list(status.replace_history(self.id_of(name), resources))
 
     def delete_resource_history(self, name: str, resource: str) -> list[Request]:
         """Return the requests that delete a resource's history on a node."""

@@ -102,3 +102,9 @@ def runs(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Return whether a resource's last non-recurring result on a node shows it as running."""
     last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
     return last is not None and last.operation != "stop" and last.rc in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)
+
+
+def has_failed_stop(entries: tuple[HistoryEntryView, ...]) -> bool:
+    """Return whether a resource's last non-recurring result on a node is a failed stop."""
+    last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
+    return last is not None and last.operation == "stop" and last.rc not in (OcfExit.OK, OcfExit.UNKNOWN)

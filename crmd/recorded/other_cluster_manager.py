@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping
 
 from cib.configuration import ConfiguredNode
 from cib.values.other_manager_attribute import ENGINE, LIFE, OTHER_MANAGER, from_text
-from crmd.recorded.resources_left_running import without
+from crmd.recorded.graph_filters import without
 from pengine.graph import PSEUDO_EVENT, Action, Graph
 
 

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 from cib import status
 from cib.requests import Request
-from cib.typed_views.status_view import RemoteStateView, erased_resources, remote_state
+from cib.typed_views.status_view import RemoteStateView, remote_state
 from cib.values.attribute_names import SHUTDOWN
-from crmd.recorded import last_known_roles, live_migrations, shutdown_locks
+from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.operation_history import kept, runs
+from crmd.recorded.operation_history import kept
 from lrmd.messages import OperationStatus, ResourceTable
 
 STOPPED_THERE = "its cluster software was stopped"
@@ -70,8 +70,7 @@ def _up(cib: CibView, name: str, **values: str) -> Request:
 
 def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
     """Return the requests that replace a remote node's operation history with the one it reported, if they differ."""
-    unprobed = {each.resource for each in last_known_roles.unprobed(name, table)}
-    if _is_recorded(cib, name, table) and unprobed == erased_resources(cib.document, name):
+    if _is_recorded(cib, name, table):
         return []
     return [*cib.replace_history(name, table), *shutdown_locks.kept(cib, name)]
 
@@ -117,17 +116,6 @@ def released(cib: CibView, name: str) -> list[Request]:
     if state.in_maintenance:
         return [*requests, *cib.delete_transient(name, (SHUTDOWN,))]
     return [*requests, status.delete_transient_attributes(name)]
-
-
-def left_running(cib: CibView, name: str) -> frozenset[str]:
-    """Return the resources that were still running when a remote node's connection was stopped.
-
-    These resources were unmanaged at the time. They keep running, and only their history shows it.
-    """
-    if state_of(cib, name).in_ccm != 0:
-        return frozenset()
-    recorded = {entry.resource for entry in cib.history(name)}
-    return frozenset(resource for resource in recorded if runs(cib.history(name, resource)))
 
 
 def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:

@@ -7,11 +7,16 @@ itself.
 
 from __future__ import annotations
 
+from msgspec.structs import astuple
+
 from cib.configuration import bundle_parts, primitives_within, resources
 from cib.requests import Request
-from cib.status import delete_history_entry
+from cib.status import HistoryResource, delete_history_entry, is_recorded_failure, record_last_role
+from cib.typed_views.status_view import history_attributes, recorded_agent
 from cib.values.attribute_names import base_name, scores_of
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.operation_history import may_run
+from crmd.recorded.remote_connection_results import CONNECTION
 
 
 def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
@@ -28,10 +33,25 @@ def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
             continue
         later = any(not entry.interval_ms and entry.call_id > failure.call_id for entry in history)
         if failure.interval_ms and not later:
-            requests += cib.erase_for_probe(node, name)
+            requests += cib.delete_resource_history(node, name)
         else:
             requests.append(delete_history_entry(cib.id_of(node), name, failure.entry))
     return requests
+
+
+def connection_placeholder(cib: CibView, node: str, resource: str) -> list[Request]:
+    """Return the request that keeps a working remote connection known to the scheduler after its history is erased.
+
+    A connection has no claim. Without this entry, the scheduler would ignore the node behind a deleted connection.
+    """
+    node_id, history = cib.id_of(node), cib.history(node, resource)
+    agent, attributes = astuple(CONNECTION), history_attributes(cib.document, node_id, resource)
+    has_failed = any(is_recorded_failure(op.entry, op.operation, op.interval_ms, op.rc, op.status) for op in history)
+    is_active = may_run(history) if history else "last-role" in attributes
+    if recorded_agent(cib.document, node_id, resource) != agent or has_failed or not is_active:
+        return []
+    names = HistoryResource(resource, agent[0], agent[1], agent[2], attributes.get("container", ""))
+    return [record_last_role(node_id, names, "Started")]
 
 
 def delete_resource_state(cib: CibView, node: str, resource: str) -> list[Request]:

@@ -23,6 +23,7 @@ from cib.document import Document
 from cib.operations import apply_requests
 from cib.property_requests import delete_node_attribute, set_property
 from cib.requests import Request
+from cib.typed_views.claims import SAVED_PATH
 from cib.typed_views.status_view import node_states
 from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.other_manager_attribute import OTHER_MANAGER
@@ -348,6 +349,7 @@ def configuration_for_pacemaker(ours: Document, theirs: Document, *, is_marked: 
     requests += [
         set_property(name, own[name]) for name in PACEMAKER_OPTIONS if name in own and name != FIRST_NODE_OPTION
     ]
+    requests.append(Request("delete", xpath=SAVED_PATH))
     if is_marked:
         requests.append(Request("modify", section="nodes", xml=pacemaker_maintenance.marking(ours)))
     apply_requests(document, [*requests, set_property("maintenance-mode", "true")])

@@ -12,6 +12,7 @@ from msgspec import Struct
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, parent_of, tag_of
+from cib.typed_views.claims import SAVED_PREFIX
 from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, PROMOTION_SCORE, ROLLING_RESTART
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import is_false, is_true
@@ -136,7 +137,7 @@ def owned_values(configuration: Element) -> Iterator[OwnedValue]:
 
 def is_cluster_attribute(name: str) -> bool:
     """Return whether the cluster or a known agent stores its state in the permanent attribute with this name."""
-    return name in _CLUSTER_ATTRIBUTES or _AGENT_STATE.fullmatch(name) is not None
+    return name in _CLUSTER_ATTRIBUTES or name.startswith(SAVED_PREFIX) or _AGENT_STATE.fullmatch(name) is not None
 
 
 def _owner(holder: Element, set_tag: str, name: str, value: str) -> Owner | None:

@@ -614,7 +614,7 @@ def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterS
 
 def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatus:
     """Compute the cluster status from a CIB that has already been unpacked into `state`."""
-    return StatusReader(document.root, read_cluster(state, now), now).read()
+    return StatusReader(document.root, read_cluster(state, now, assumes_claims=True), now).read()
 
 
 def quick_status(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:

@@ -8,6 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.patches.patch import Create, Modify, Patch
+from cib.typed_views.claims import LEDGER_PATH
 from pengine.document.cluster_state import ClusterState
 
 LENGTH_MAX = 256
@@ -67,12 +68,14 @@ class Timeline:
 def _may_be_a_cause(patch: Patch) -> bool:
     """Return whether a CIB patch could be the cause of a service interruption.
 
-    It cannot if it only records expected operation results, as most patches of a failover do.
+    It cannot if it only records claims and expected operation results, as most patches of a failover do.
     """
     for change in patch.changes:
         if change.path == "/cib" and isinstance(change, Modify):
             if any(name == "have-quorum" for name, _ in change.changed):
                 return True
+        elif change.path.startswith(LEDGER_PATH):
+            continue
         elif (
             "/lrm" not in change.path
             or FAILURE_SUFFIX in change.path

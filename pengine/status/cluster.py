@@ -6,8 +6,10 @@ from collections.abc import Collection
 
 from cib.values.scalars import is_true
 from ipc.status_notices import Topic
+from pengine.constants import PRIMITIVE
 from pengine.document.cluster_state import ClusterState
 from pengine.document.nvset_evaluation import evaluate
+from pengine.graph import Suspended
 from pengine.options import options_of
 from pengine.status.status_reader import read_status
 from pengine.working_set.bundles import build_bundle
@@ -22,6 +24,7 @@ def read_cluster(
     now: int,
     *,
     sanitized: bool = False,
+    assumes_claims: bool = False,
     departures: dict[str, PartialClone] | None = None,
     confirmed: Collection[str] = (),
 ) -> Cluster:
@@ -36,14 +39,34 @@ def read_cluster(
         cluster.departures = departures
     cluster.confirmed = confirmed
     cluster.sanitized = sanitized
+    cluster.assumes_claims = assumes_claims
     for sentence in state.told:
         cluster.note(sentence)
     _read_options(cluster)
     cluster.fence_device_exists = cluster.options.have_watchdog
     build_nodes(cluster)
     build_resources(cluster, build_bundle)
+    unmanaged = (each for each in cluster.by_id.values() if not each.managed and each.kind == PRIMITIVE)
+    cluster.unmanaged = frozenset(each.base_id for each in unmanaged)
     read_status(cluster)
     return cluster
+
+
+def for_display(cluster: Cluster) -> Cluster:
+    """Return a model in which claimed resources count as active until their probes finish."""
+    if any(each.last_role for status in cluster.state.node_status for each in status.resources):
+        return read_cluster(cluster.state, cluster.now, sanitized=cluster.sanitized, assumes_claims=True)
+    return cluster
+
+
+def suspended_in(cluster: Cluster) -> Suspended:
+    """Return the resources and nodes whose management is suspended."""
+    nodes = (
+        node.name
+        for node in cluster.nodes
+        if is_true(node.attributes.get("maintenance")) or (node.connection and node.connection.id in cluster.unmanaged)
+    )
+    return Suspended(cluster.unmanaged, frozenset(nodes))
 
 
 def _read_options(cluster: Cluster) -> None:

@@ -1,7 +1,7 @@
-"""Interpret a history that was erased while its resource may have been active (see `crmd.recorded.last_known_roles`).
+"""Interpret the placeholder that the DC writes for a claim whose history was erased (see docs/design/claims.md).
 
-A configured resource is probed. A removed resource or a surplus bundle replica is instead considered active in its last
-role, so that it is demoted and stopped normally. These rules apply only with `ClusterState.as_run`.
+A configured resource on an online node is probed. Any other resource is considered active in its last role, so that it
+is demoted and stopped normally, or its node is fenced. These rules apply only with `ClusterState.as_run`.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
+from pengine.status.operation_result import PENDING
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.history_to_resource import configured_resource
 from pengine.working_set.nodes import find_node
@@ -18,16 +19,22 @@ from pengine.working_set.nodes import find_node
 
 def is_erased(cluster: Cluster, history: ResourceHistory) -> bool:
     """Return whether a resource's operation history on a node was erased, leaving only its last known role."""
-    return history.last_role is not None and not history.entries and cluster.state.as_run
+    if history.last_role is None or not cluster.state.as_run:
+        return False
+    return all(cluster.assumes_claims and _is_pending_probe(each) for each in history.entries)
+
+
+def _is_pending_probe(entry: HistoryEntry) -> bool:
+    return (entry.task, entry.interval_ms, entry.status) == ("monitor", 0, PENDING) and not entry.migrate_source
 
 
 def with_assumed_result(cluster: Cluster, node: Node, history: ResourceHistory) -> ResourceHistory:
     """Add a synthetic start or promote result to an erased operation history, to match the resource's last known role.
 
-    Return the history unchanged if the node is down or a probe will determine the resource's state.
+    Return the history unchanged if a probe will determine the resource's state.
     """
-    is_up = not node.is_known_down if node.is_remote_kind else node.online or node.unclean
-    if not is_up or configured_resource(cluster, node, history.id) is not None:
+    is_offline = node.is_known_down if node.is_remote_kind else not node.online
+    if not (is_offline or cluster.assumes_claims) and configured_resource(cluster, node, history.id) is not None:
         return history
     task = "promote" if history.last_role == "Promoted" else "start"
     entry = HistoryEntry(

@@ -58,6 +58,7 @@ def describe_action(cluster: Cluster, action: Action) -> graph.Action:
     if resource is not None and not pseudo:
         described.resource = _resource_ref(resource)
         _add_shutdown_lock(described, resource, action)
+        described.precedes_fencing = cluster.options.fencing_enabled and not resource.needs_fencing
     _add_attributes(cluster, described, action, meta)
     described.downed = _downed(cluster, action)
     if action.task == "stonith" and node is not None and action.reason is not None:

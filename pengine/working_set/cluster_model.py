@@ -391,6 +391,7 @@ class Cluster:
         "actions",
         "actions_by_key",
         "asked_for_load",
+        "assumes_claims",
         "awaited_targets",
         "by_history",
         "by_id",
@@ -448,6 +449,7 @@ class Cluster:
         "tickets",
         "topics",
         "unfencing",
+        "unmanaged",
         "unprobed_targets",
         "usable",
     )
@@ -504,6 +506,10 @@ class Cluster:
         """Cached parameter digests that are the same on all nodes. See `pengine.status.digest_check`."""
         self.confirmed: Collection[str] = ()
         """The ids of the primitives that an earlier run found to be running with their current parameters."""
+        self.assumes_claims = False
+        """Whether a claimed resource counts as active until its probe. Such a model is for display only."""
+        self.unmanaged: frozenset[str] = frozenset()
+        """The primitives that the configuration leaves unmanaged, regardless of their nodes and failures."""
         self.maintenance_possible = False
         """Whether any node is in maintenance mode, or may turn out to be while histories are read.
 

@@ -1,6 +1,6 @@
 """Runs one test with a guard removed, and exits with DETECTED if the test fails because of that.
 
-usage: python -m tests.guards.mutant FILE RIGHT WRONG TEST
+usage: python -m tests.guards.mutant FILE RIGHT WRONG [FILE RIGHT WRONG]... TEST
 """
 
 import sys
@@ -23,8 +23,9 @@ class Verdict:
 
 
 if __name__ == "__main__":
-    file, right, wrong, test = sys.argv[1:]
-    mutate_on_import(file, right, wrong)
+    *changes, test = sys.argv[1:]
+    for start in range(0, len(changes), 3):
+        mutate_on_import(*changes[start : start + 3])
     verdict = Verdict()
     code = pytest.main(["-qx", "--tb=line", "-p", "no:xdist", test], plugins=[verdict])
     sys.exit(DETECTED if verdict.detected else code)

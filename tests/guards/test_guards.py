@@ -2,6 +2,7 @@
 
 An entry of the TOML files in this folder names a `file`, the `right` text in it, a `wrong` replacement and a `test`.
 An entry with only `test` refers to the mutation of the same name in tests/simulation/mutations.toml.
+Set `without_gate` if the claim gate prevents the same harm. The test must then pass without the gate alone.
 """
 
 import os
@@ -13,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.guards.mutant import DETECTED
-from tests.mutation_import import mutated_code
+from tests.mutation_import import WITHOUT_GATE, mutated_code
 from tests.run import ROOT
 
 SIMULATED = tomllib.loads((ROOT / "tests/simulation/mutations.toml").read_text())
@@ -24,9 +25,9 @@ GUARDS = [
 ]
 
 
-def run_mutant(file, right, wrong, test):
+def run_mutant(*arguments):
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PACEKEEPER_TEST_")}
-    command = [sys.executable, "-m", "tests.guards.mutant", file, right, wrong, test]
+    command = [sys.executable, "-m", "tests.guards.mutant", *arguments]
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
 
 
@@ -39,7 +40,11 @@ def test_mutation_applies(guard):
 @pytest.mark.slow
 @pytest.mark.parametrize("guard", GUARDS)
 def test_mutation_is_detected(guard):
-    done = run_mutant(guard["file"], guard["right"], guard["wrong"], guard["test"])
+    gate = WITHOUT_GATE if guard.get("without_gate") else ()
+    if gate:
+        alone = run_mutant(*gate, guard["test"])
+        assert alone.returncode == 0, alone.stdout + alone.stderr
+    done = run_mutant(*gate, guard["file"], guard["right"], guard["wrong"], guard["test"])
     assert done.returncode == DETECTED, f"{guard['test']} does not detect the mutation:\n{done.stdout}{done.stderr}"
 
 

@@ -92,7 +92,10 @@ def without_node_discovery(text):
 @pytest.mark.parametrize(
     "edit", [without_resource_discovery, without_node_discovery, with_option_disabled("enable-startup-probes")]
 )
-def test_an_unprobed_prerequisite_without_a_ban_is_not_started_twice(edit, fencing):
+@pytest.mark.parametrize("is_banned", [False, True])
+def test_an_unprobed_prerequisite_is_not_started_twice(edit, fencing, is_banned, monkeypatch):
+    if not is_banned:  # The claim can be lost with the DC. A later ban implies that it was replicated.
+        monkeypatch.setattr("crmd.claims.evidence.needs_claims", lambda _: False)
     stage = cluster(location("vpn", "c", 50), resources=primitive("vpn"), fencing=fencing, edit=edit)
     stage.ask("a", CleanupResource(1, "vpn", "r2", refresh=True))  # The node attribute does not apply at first contact.
     constrain(stage, location("r1", "a", 500))
@@ -100,7 +103,7 @@ def test_an_unprobed_prerequisite_without_a_ban_is_not_started_twice(edit, fenci
     stage.results["r2", "vpn", "start"] = (0, 300)
     constrain(stage, location("vpn", "r2", 100))
     stage.run_until(lambda: "r2" in stage.where("vpn"))
-    constrain(stage, location("vpn", "c", 500), order("vpn", "r2"))
+    constrain(stage, location("vpn", "c", 500), order("vpn", "r2"), *[ban("vpn", "r2")] * is_banned)
     stage.run(20)
 
     stage.crash_and_view("a")

@@ -49,7 +49,7 @@ def test_the_resource_moves_only_if_its_node_is_fenced(host, ending, fencing, re
 def test_the_resource_moves_when_its_node_is_confirmed_down(ending):
     stage = left_running("r1", ending, fencing=False)
     if ending == "delete":
-        assert "The deleted node r1 may still run app." in " ".join(stage.state("a").advice)
+        assert "app on r1 may still be active. r1 was deleted" in " ".join(stage.state("a").advice)
 
     stage.power_cut("r1")
     stage.ask("a", ConfirmFenced(4, "r1"))

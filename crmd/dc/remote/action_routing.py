@@ -9,8 +9,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from cib.requests import Request
-from cib.typed_views.status_view import remote_states_with
+from cib.typed_views.status_view import remote_state, remote_states_with
 from cib.values.attribute_names import fail_count_name, last_failure_name
+from crmd.claims.ledger import Ledger
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox
 from crmd.dc.remote import bundle_node_mapping
@@ -37,7 +38,8 @@ _NO_SESSION = Session()
 class Routes:
     """Tracks how the DC reaches each remote, guest and bundle node: through which member, or in which container."""
 
-    def __init__(self, outbox: DcOutbox, cib: CibView, join: Join) -> None:
+    def __init__(self, outbox: DcOutbox, cib: CibView, join: Join, ledger: Ledger) -> None:
+        self._ledger = ledger
         self._outbox = outbox
         self._cib = cib
         self._join = join
@@ -108,6 +110,19 @@ class Routes:
                 requests += self.found_in(state.resource, _container_of(last.operation))
         return requests
 
+    def restore_erased(self) -> list[Request]:
+        """Return the writes that record connected nodes and bundle nodes again, if a client has erased their state."""
+        cib, requests = self._cib, []
+        for node, session in self.sessions.items():
+            if session.owner and session.join_id and remote_state(cib.document, node) is None:
+                requests += remote_node_states.joined(
+                    cib, node, session.join_id[0], stopping=False, runs_resources=True
+                )
+        for node, container in self._containers.items():
+            if container is not None and remote_state(cib.document, node) is None:
+                requests += remote_node_states.in_container(cib, node, container)
+        return requests
+
     # action requests
 
     def accepts_requests(self, node: str) -> bool:
@@ -141,6 +156,7 @@ class Routes:
 
         If the node is still connected, order it to stop all its resources.
         """
+        self._ledger.node_down(node, is_certain=fenced or self.container(node) is not None)
         if self.container(node) is not None:
             self._containers[node] = None
         elif node in self.sessions:

@@ -100,6 +100,13 @@ class RemoteJoins:
         match message:
             case RemoteState() if not session.is_stale((message.life, message.number)):
                 self._accept(member, node, message, now)
+            case Sought(left_empty=True) if is_owner and not self._execution.ledger.on_node(node):
+                self._execution.remote_lost(node, now)
+                absent = remote_node_states.absent(node, remote_node_states.STOPPED_THERE)
+                self._outbox.write(
+                    Upkeep("a remote node's shutdown"), self._routes.mark_down(node, fenced=False) + absent
+                )
+                self._execution.abort(f"{node} has shut down", now)
             case Sought():
                 self._routes.expect_join(node, member)
                 if is_owner:
@@ -159,7 +166,13 @@ class RemoteJoins:
             purpose = JoinRecorded(()) if returns else Upkeep("record the state of a remote node in the CIB")
             self._outbox.write(purpose, [*marks, *histories])
         self._execution.take_over(parts, state.table, now)
-        has_news = state.in_flight or state.stopping or state.start_state
+        has_news = (
+            self._execution.reprobing.is_due(node)
+            or self._execution.ledger.changed
+            or state.in_flight
+            or state.stopping
+            or state.start_state
+        )
         if returns or histories or had_orders or has_news or (marks and before.in_ccm):
             self._execution.abort(f"{node} has joined", now)
         elif marks:

@@ -225,11 +225,11 @@ class RemoteNodes:
                 graph_fences=node in fenced,
                 failed_on_others=node in fenced and bool(self._failed_on_others(node)),
                 has_excluded_members=node in excluded,
+                was_shut_down=records[node].absent == remote_node_states.STOPPED_THERE,
                 fencing_enabled=options.stonith_enabled,
                 startup_fencing=options.startup_fencing,
                 has_lease=not records[node].unleased,
                 in_maintenance=records[node].in_maintenance,
-                abandoned=frozenset() if node in remotes else remote_node_states.left_running(self._cib, node),
             )
             for node, observed in self._observe(records).items()
         }
@@ -282,14 +282,6 @@ class RemoteNodes:
                     (
                         f"{node} was lost in maintenance mode and will not stop its resources by itself. "
                         f"If you are sure that it is powered off, run: stonith_admin --confirm={node}"
-                    ),
-                    state_topic(node),
-                )
-            elif state is State.DELETED_WHILE_ACTIVE:
-                yield (
-                    (
-                        f"The deleted node {node} may still run {', '.join(sorted(facts[node].abandoned))}. "
-                        f"Stop these resources there, and then run: stonith_admin --confirm={node}"
                     ),
                     state_topic(node),
                 )

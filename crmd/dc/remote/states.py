@@ -58,7 +58,7 @@ class State(Enum):
     STALE_FAILURE = auto()
     """The graph fences a joined node because its connection once failed on another member."""
     LAST_ATTEMPT = auto()
-    """The graph fences the node, but members that failed to connect earlier may reach it now."""
+    """The graph fences the node, but it may be reachable again after a shutdown or a failed connection attempt."""
     AWAITING_MEMBER = auto()
     """The graph fences the node, but a member that is being fenced could take the connection if it survives."""
     TO_FENCE = auto()
@@ -71,8 +71,6 @@ class State(Enum):
     """Fencing is disabled and the node has no owner. It stops its resources when its lease expires."""
     NO_LEASE = auto()
     """Fencing is disabled, and the node was lost in maintenance. It never stops its resources by itself."""
-    DELETED_WHILE_ACTIVE = auto()
-    """The node was deleted while it had unmanaged resources, so the scheduler cannot see that they are running."""
     HOST_UNAVAILABLE = auto()
     """The host of a bundle node accepts no action requests."""
 
@@ -111,12 +109,12 @@ class Facts(NamedTuple):
     """The history of a member other than the owner ends with a failure of the connection."""
     has_excluded_members: bool = False
     """A failed start keeps the connection off some members."""
+    was_shut_down: bool = False
+    """The node's daemon was stopped cleanly, and may have been started since the last ping."""
     fencing_enabled: bool = True
     startup_fencing: bool = True
     has_lease: bool = True
     in_maintenance: bool = False
-    abandoned: frozenset[str] = frozenset()
-    """The resources that were left running on a node that has since been deleted."""
 
     @property
     def joined(self) -> bool:
@@ -134,7 +132,8 @@ class Facts(NamedTuple):
         it.
         """
         link = self.session.link
-        return link is Link.RETRYING or (self.has_excluded_members and RetryStarted in TRANSITIONS[link])
+        may_answer = self.has_excluded_members or (self.was_shut_down and self.kind is Kind.REMOTE)
+        return link is Link.RETRYING or (may_answer and RetryStarted in TRANSITIONS[link])
 
     @property
     def is_new(self) -> bool:
@@ -165,7 +164,6 @@ _RULES: _Rules = (
     (State.MOVING, lambda node: node.joined and node.graph_connects),
     (State.ONLINE, lambda node: node.joined),
     (State.FIRST_CONTACT, lambda node: node.is_new and node.graph_connects),
-    (State.DELETED_WHILE_ACTIVE, lambda node: bool(node.abandoned)),
     (State.OFFLINE, lambda node: node.presence is not Presence.UP),
     (State.LEASE_EXPIRING, lambda node: not node.fencing_enabled and node.has_lease),
     (State.NO_LEASE, lambda node: not node.fencing_enabled),
@@ -193,7 +191,6 @@ BLOCKED: dict[State, Block] = {
     State.FENCING_JOINED: _RESOURCES,
     State.LEASE_EXPIRING: _RESOURCES,
     State.NO_LEASE: _RESOURCES,
-    State.DELETED_WHILE_ACTIVE: Block.STARTS,
     State.HOST_UNAVAILABLE: _RESOURCES,
 }
 
@@ -268,7 +265,7 @@ def _possibly_active(state: State, facts: Facts, history: History) -> frozenset[
     if facts.kind is Kind.BUNDLE:
         return history.active if facts.presence is Presence.DOWN else history.recorded
     if facts.presence is Presence.DOWN:
-        return facts.abandoned
+        return frozenset()
     if session.orders_known or facts.in_maintenance:
         return history.active | unrecorded
     return ALL_RESOURCES if facts.kind is Kind.REMOTE else history.recorded

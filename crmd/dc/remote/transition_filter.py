@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from msgspec.structs import replace
 
 from crmd.dc.remote.states import Block, Restriction
+from crmd.recorded.graph_filters import activations, without
 from crmd.recorded.remote_connection_results import CONNECTION, CONNECTS
-from crmd.recorded.resources_left_running import activations, without
 from crmd.recorded.transition_actions import interval_ms, meta
 from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph, Synapse
 
@@ -89,7 +89,9 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
     starts, prerequisites = _blocked_starts(graph, {n: restrictions[n] for n in nodes[Block.STARTS]}, cluster_size)
     stops, probes = _blocked_migration_checks(graph, nodes[Block.MIGRATION_CHECKS], blocked | starts)
     blocked |= starts | stops
-    awaited = prerequisites | probes
+    own_probes = _probes_of(graph, prerequisites)
+    blocked -= own_probes.keys()
+    awaited = prerequisites | probes | own_probes
     return _without(_connect_first(graph, awaited, blocked), blocked | set(awaited))
 
 
@@ -121,6 +123,14 @@ def _blocked_starts(
 
     candidates = (action for action in _actions(graph) if action.id in prerequisites)
     return starts, {action.id: nodes for action in candidates if (nodes := blocking_nodes(action))}
+
+
+def _probes_of(graph: Graph, prerequisites: _Awaited) -> _Awaited:
+    """Return the probes of withheld prerequisites on the nodes that they wait for."""
+    operations = [(each.resource.id, each) for each in _actions(graph) if each.resource] if prerequisites else []
+    places = {(name, node) for name, each in operations for node in prerequisites.get(each.id, ())}
+    probes = ((name, each) for name, each in operations if each.task == "monitor" and not interval_ms(each))
+    return {each.id: {each.node_name or ""} for name, each in probes if (name, each.node_name) in places}
 
 
 def _blocked_migration_checks(graph: Graph, nodes: set[str], blocked: set[int]) -> tuple[set[int], _Awaited]:

@@ -1,19 +1,16 @@
 """Resources that a stopped node left running are not started on any other node."""
 
-import pytest
-
 from cib.configuration import ConfiguredNode, nodes
 from cib.requests import Request
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.messages import ApplyCib, UpdateAttribute
-from crmd.recorded.resources_left_running import (
+from crmd.recorded.graph_filters import without
+from crmd.recorded.legacy_records import (
     LeftResource,
     LeftRunningMark,
     from_text,
     marks,
     to_text,
-    withheld_notice,
-    withhold,
 )
 from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
@@ -47,49 +44,20 @@ def test_mark_is_human_readable_and_editable():
     assert marks(nodes) == (LeftRunningMark("a", (LeftResource("vip"),)),)
 
 
-def test_start_elsewhere_is_withheld_with_its_dependents():
+def test_an_action_is_withheld_with_its_dependents():
     whole = graph(
         (action(1, "start", "vip"), ()),
         (action(2, "monitor", "vip", interval="10000"), (1,)),
         (action(3, "start", "web"), (1,)),
         (action(4, "start", "mail"), ()),
     )
-    lighter, withheld = withhold(whole, LEFT, 2)
-    assert left_in(lighter) == ["mail_start_0"]
-    assert [(each.resource, each.node) for each in withheld] == [("vip", "a")]
-    assert "vip on a" in withheld_notice(withheld)
+    assert left_in(without(whole, {1})) == ["mail_start_0"]
     assert len(whole.synapses) == 4
 
 
 def test_graph_with_only_pseudo_actions_left_is_empty():
     whole = graph((action(1, "start", "vip"), ()), (action(2, "running", "group", kind=PSEUDO_EVENT), ()))
-    assert withhold(whole, LEFT, 2)[0].synapses == ()
-
-
-@pytest.mark.parametrize(
-    ("meta", "held"),
-    [
-        ({"clone": "0", "clone_max": "2", "globally_unique": "false"}, False),
-        ({"clone": "0", "clone_max": "1", "globally_unique": "false"}, True),
-        ({"clone": "0", "clone_max": "2", "globally_unique": "true"}, True),
-        ({}, True),
-    ],
-)
-def test_anonymous_clone_instance_may_start_on_another_node(meta, held):
-    lighter, _ = withhold(graph((action(1, "start", "vip", **meta), ())), LEFT, 2)
-    assert (left_in(lighter) == []) is held
-
-
-def test_promoted_instance_left_running_blocks_promotion():
-    meta = {"clone": "0", "clone_max": "2", "globally_unique": "false"}
-    whole = graph((action(1, "promote", "db", **meta), ()), (action(2, "promote", "vip", **meta), ()))
-    assert left_in(withhold(whole, LEFT, 2)[0]) == ["vip_promote_0"]
-
-
-def test_graph_is_unchanged_without_marks():
-    whole = graph((action(1, "start", "vip"), ()))
-    assert withhold(whole, (), 2) == (whole, ())
-    assert withhold(graph((action(1, "stop", "vip"), ())), LEFT, 2)[1] == ()
+    assert without(whole, {1}).synapses == ()
 
 
 def test_shutdown_timeout_stops_permitted_resources_and_leaves_the_rest():

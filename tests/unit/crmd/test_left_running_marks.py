@@ -29,4 +29,4 @@ def test_mark_persists_between_shutdown_permission_and_departure(stays_ms: int) 
 
     maintain(cluster, "false")
     assert cluster.started("b") == 1
-    assert any("b, c on n2" in text for text in cluster.state("n1").advice)
+    assert any("b on n2 may still be active" in text for text in cluster.state("n1").advice)

@@ -204,7 +204,7 @@ def test_late_unrecorded_migrate_to_causes_a_probe_of_the_target(action: str) ->
     assert outbox.write.call_args.args[1] == (forgotten if action == "migrate_to" else [])
 
 
-def test_early_stop_is_not_erased_with_the_history_of_a_migrating_source() -> None:
+def test_refresh_of_a_lost_source_keeps_its_migration_and_the_early_stop() -> None:
     hosts = Hosts()
     cluster = hosts.cluster
     cluster.fence_ms = MIGRATION_MS + 1000
@@ -219,7 +219,8 @@ def test_early_stop_is_not_erased_with_the_history_of_a_migrating_source() -> No
     cluster.ask(THIRD, CleanupResource(7, "vm", SOURCE, refresh=True))
     cluster.run(100)
 
-    assert (hosts.recorded(SOURCE, on=TARGET), hosts.recorded(TARGET, on=TARGET)) == ([], [("stop", "")])
+    assert ("migrate_to", TARGET) in hosts.recorded(SOURCE, on=TARGET)
+    assert hosts.recorded(TARGET, on=TARGET) == [("stop", "")]
     KEPT_AWAY["ban"](hosts)
     assert hosts.end() == [THIRD]
 

@@ -19,6 +19,9 @@ class Counting:
     def judge(self, node: str, result: Finished) -> Judgement:
         return Judgement(None, "unexpected", "value++")
 
+    def update_claim(self, node, result):
+        return []
+
     def result_recorded(self, node: str, result: Finished) -> None:
         pass
 

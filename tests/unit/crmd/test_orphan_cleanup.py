@@ -6,6 +6,7 @@ import pytest
 
 from cib.property_requests import set_property
 from cib.requests import Request
+from cib.typed_views.claims import claims
 from cib.typed_views.status_view import node_history
 from crmd.messages import ApplyCib, CleanupResource, Done
 from crmd.recorded.resource_cleanup import clear_last_failure
@@ -51,7 +52,8 @@ def test_cleanup_of_a_deleted_resource_reports_where_it_may_still_run() -> None:
         f"cleared the state of old, which is no longer configured; "
         f"these resources may still be running and must be stopped by hand: old on {node}"
     )
-    assert "old" not in document(cluster)
+    assert "old" not in document(cluster).replace('resource="old"', "")
+    assert [each.key for each in claims(cluster.controller(node).document) if each.abandoned] == [(node, "old")]
     assert 'id="kept"' in document(cluster)
 
 

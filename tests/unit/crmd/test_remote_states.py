@@ -48,7 +48,6 @@ EXAMPLES = {
     State.LEASE_EXPIRING: Facts(fencing_enabled=False, graph_connects=True),
     State.NO_LEASE: Facts(fencing_enabled=False, has_lease=False),
     State.RECONNECTING: Facts(session=LOST, graph_connects=True),
-    State.DELETED_WHILE_ACTIVE: Facts(Kind.UNCONFIGURED, Presence.DOWN, abandoned=frozenset({"db"})),
     State.STRANDED: Facts(session=LOST),
     State.HOST_UNAVAILABLE: Facts(kind=Kind.BUNDLE),
 }

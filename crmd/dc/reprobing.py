@@ -1,0 +1,121 @@
+"""Has resources probed again when the cluster's knowledge of them may be outdated, as after maintenance."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from cib.requests import Request
+from cib.status import copy_history_entry
+from cib.typed_views.claims import ClaimKey
+from cib.typed_views.status_view import recorded_agent, remote_states
+from cib.values.attribute_names import base_name
+from crmd.claims import storage
+from crmd.claims.evidence import needs_claims
+from crmd.claims.ledger import Ledger
+from crmd.dc.claim_upkeep import ClaimUpkeep
+from crmd.dc.outbox import DcOutbox, Upkeep
+from crmd.dc.remote.action_routing import Routes
+from crmd.peer_messages import ForgetOrder
+from crmd.recorded import shutdown_locks
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.live_migrations import may_arrive
+from lrmd.messages import AgentName, Finished, OrderStamp
+from pengine.graph import Busy, Suspended
+
+_KEY = "reprobe"
+
+
+class Reprobing:
+    """Erases operation histories so that the scheduler probes their resources. Fail counts and claims remain."""
+
+    def __init__(
+        self,
+        outbox: DcOutbox,
+        cib: CibView,
+        routes: Routes,
+        ledger: Ledger,
+        upkeep: ClaimUpkeep,
+        stamp: Callable[[], OrderStamp],
+    ) -> None:
+        self._outbox = outbox
+        self._cib = cib
+        self._routes = routes
+        self._ledger = ledger
+        self._upkeep = upkeep
+        self._stamp = stamp
+        self._suspended: Suspended | None = None
+        """The unmanaged resources and nodes in the last scheduler result of this term."""
+        self._due: dict[str, dict[str, None]] = {}
+        """By node, the resources to probe as soon as the node accepts requests."""
+        self._failures: dict[ClaimKey, list[Request]] = {}
+        """The requests that restore the last failures of stopped resources after their probes."""
+
+    def request(self, node: str, resource: str) -> None:
+        """Have a resource probed on a node in the next transition."""
+        self._due.setdefault(node, {})[resource] = None
+
+    def is_due(self, node: str) -> bool:
+        """Return whether probes are waiting for a node to accept requests."""
+        return node in self._due
+
+    def management_resumed(self, suspended: Suspended) -> bool:
+        """Request probes for everything that was unmanaged and is not in `suspended`. Return whether there is any."""
+        stored = self._upkeep.suspended
+        before, self._suspended = self._suspended or stored, suspended
+        self._upkeep.set_suspended(Suspended(stored.resources | suspended.resources, stored.nodes | suspended.nodes))
+        nodes, primitives = before.nodes - suspended.nodes, set(before.resources - suspended.resources)
+        if not nodes and not primitives:
+            return False
+        for claim in (each for node in nodes for each in self._ledger.on_node(node)):
+            primitives.update(each.primitive for each in (claim, *self._ledger.inside(claim.resource)))
+        for node in (*self._cib.node_rows(), *(each.name for each in remote_states(self._cib.document))):
+            for name in dict.fromkeys(each.resource for each in self._cib.history(node)):
+                primitive = base_name(name)
+                if (node in nodes or primitive in primitives) and self._ledger.configured.is_configured(primitive):
+                    self.request(node, name)
+        self._outbox.note("notice", "management.resumed", "probing the resources that are managed again")
+        return True
+
+    def idle(self) -> None:
+        """Record that the probes have finished, so that the next DC does not repeat them."""
+        if self._suspended is not None:
+            self._upkeep.set_suspended(self._suspended)
+
+    def erase_due(self, busy: Collection[Busy]) -> bool:
+        """Erase the requested histories on the nodes that can be probed, and return whether there were any."""
+        requests: list[Request] = []
+        for node in [each for each in self._due if self._routes.accepts_requests(each)]:
+            for name in self._due.pop(node):
+                if Busy(name, node) in busy:
+                    self.request(node, name)
+                else:
+                    requests += self._erase(node, name)
+        if requests:
+            self._outbox.write(Upkeep("erase outdated histories"), requests)
+        return bool(requests)
+
+    def _erase(self, node: str, name: str) -> list[Request]:
+        cib, claim = self._cib, self._ledger.get(node, name)
+        history, agent = cib.history(node, name), recorded_agent(cib.document, cib.id_of(node), name)
+        if agent is None or not history or may_arrive(history) or not needs_claims(AgentName(*agent)):
+            return []
+        entry = f"{name}_last_failure_0"
+        has_failed = any(each.entry == entry and (each.operation != "monitor" or each.interval_ms) for each in history)
+        if has_failed and claim is None:
+            self._failures[node, name] = copy_history_entry(cib.document, cib.id_of(node), name, entry)
+        else:
+            self._routes.send(node, ForgetOrder(self._stamp(), _KEY, name))
+        return [
+            *cib.delete_resource_history(node, name),
+            *storage.placeholder(cib.id_of(node), claim),
+            *shutdown_locks.kept(cib, node, name),
+        ]
+
+    def restored_failure(self, node: str, result: Finished) -> list[Request]:
+        """Return the requests that restore an erased failure, if the result shows the resource as still stopped."""
+        requests = self._failures.pop((node, result.operation.resource), [])
+        return requests if result.says_stopped else []
+
+    def cleaned_up(self, node: str, resource: str) -> None:
+        """Drop an erased failure that an administrator has cleaned up before the probe."""
+        self._failures.pop((node, resource), None)
