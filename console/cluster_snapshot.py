@@ -41,7 +41,7 @@ from pengine.explain.service_availability import services
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
 from pengine.scheduler import finish
-from pengine.status.cluster import read_cluster
+from pengine.status.cluster import for_display, read_cluster
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster
 
@@ -140,7 +140,7 @@ class Snapshot:
         with paused_gc():
             cluster = self._read()
             found = services(cluster, lambda: run_scheduler(self._state, self.at, sanitized=self.reading.masked))
-            status = quick_status(self.reading.document, cluster, NEWEST)
+            status = quick_status(self.reading.document, for_display(cluster), NEWEST)
             self._undecided, status.services = cluster, found
             if (outlined := self.reading.outlined) is not None:
                 status.services, status.summary.state = outlined.services, outlined.state

@@ -19,7 +19,7 @@ from manage.configuration.resource_references import constraints_of, refers_to
 from manage.configuration.sections import RESOURCES
 from manage.configuration.show import text_of
 from manage.simulation.explanation_messages import cause, contribution
-from manage.simulation.placement_explanation import remedies_for, text_lines
+from manage.simulation.placement_explanation import remedies_for, with_claims
 from manage.status.model import ResourceView
 from manage.status.resource_location import find_views
 from pengine.explain.explanation_types import Explanation, NodeScore, PartView
@@ -98,7 +98,7 @@ def resource_details(snapshot: Snapshot, name: str) -> ResourceDetails:
     own, row = _configured(snapshot, view.id), row_of(view, counts)
     return ResourceDetails(
         resource=row,
-        why=text_lines(explanation)[0] if snapshot.is_whole else _NOT_KNOWN,
+        why=with_claims(explanation, snapshot.status.topics).lines[0] if snapshot.is_whole else _NOT_KNOWN,
         ways=tuple(dict.fromkeys(ways)),
         members=[row_of(each, counts) for each in (view.children if len(found) == 1 else found)],
         parts=_parts(explanation) if snapshot.is_whole else [],

@@ -59,7 +59,7 @@ from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
 from manage.common.tool_error import Failure
-from manage.simulation.placement_explanation import ExplainedPlacement, text_lines
+from manage.simulation.placement_explanation import ExplainedPlacement, with_claims
 
 
 class Help:
@@ -231,7 +231,7 @@ def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
 def _explanation(snapshot: Snapshot, request: Request) -> ExplainedPlacement:
     """Explain a resource's placement, optionally for the node in the query string."""
     found = snapshot.explanation(_name(request), request.query_params.get("node", ""))
-    return ExplainedPlacement(found, text_lines(found))
+    return with_claims(found, snapshot.status.topics)
 
 
 def _name(request: Request) -> str:

@@ -13,7 +13,7 @@ from crmsh.levels.command_framework import Command, CommandError, Level, Run, Sh
 from crmsh.levels.confirmations import can_prompt
 from crmsh.levels.json_documents import Names, Value
 from ipc.lazy_import import on_demand
-from manage.actions.cleanup_targets import remove_node_everywhere
+from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal, remove_node_everywhere
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
@@ -290,6 +290,10 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
             )
         if node_is_online(copy.cib, name) and not is_forced:
             raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
+        if not is_forced:
+            check_node_is_down(session.backend, name)
+        elif released := confirm_forced_removal(session.backend, name):
+            session.warning(f"{name} is now considered powered off, so {', '.join(released)} may start elsewhere")
         remove_node_everywhere(session.backend, name, session.force)
         if session.backend.live and name in copy.member_names() and node_is_online(copy.cib, name):
             session.info(f"{name} is still running: to stop a node and remove it permanently, use 'crm cluster remove'")

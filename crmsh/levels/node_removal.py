@@ -36,6 +36,7 @@ from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, lea
 from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from manage.actions.cleanup_targets import confirm_forced_removal
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
 from manage.actions.nodes import delete_node_status, node_element, remove_node
@@ -411,6 +412,7 @@ def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, fo
         f"elsewhere. Before you power it on again, remove {ha_cf} from its disk, or it will rejoin the "
         "cluster"
     )
+    confirm_forced_removal(session.backend, name)
 
 
 def _wait_until_gone(session: ShellSession, name: str, seconds: float) -> None:

@@ -9,6 +9,8 @@ from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.simulation.placement_explanation import with_claims
+from manage.status.controller_status import query_controller_status
 
 if TYPE_CHECKING:
     from crmsh.levels import configure_commit
@@ -70,4 +72,6 @@ def report(session: ShellSession, arguments: list[str]) -> None:
 def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain a resource's placement, or why it does not run on a given node."""
     found = predicted_actions.placement_of(session.backend.parsed(), *arguments)
+    if controller := query_controller_status(session.backend):
+        found = with_claims(found.explanation, controller.topics)
     session.report(found, "\n".join(found.lines))

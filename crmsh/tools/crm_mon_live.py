@@ -19,6 +19,7 @@ from cib.patches.patch import Patch
 from crmd.client import ClientError, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
 from ipc import exit_codes
+from ipc.status_notices import Topic
 from manage.cib_backend import Backend
 from manage.status.controller_status import ControllerStatus, fencing_views
 
@@ -39,6 +40,7 @@ class WatchedDocument:
     def __init__(self) -> None:
         self._document: Document | None = None
         self.advice: list[str] = []
+        self.topics: tuple[Topic, ...] = ()
         self.stale = True
 
     def apply_event(self, event: WatchEvent) -> None:
@@ -56,7 +58,7 @@ class WatchedDocument:
                 except CibError:
                     self.stale = True
             case ClusterState():
-                self.advice = list(event.advice)
+                self.advice, self.topics = list(event.advice), event.topics
 
     def data(self, backend: Backend) -> bytes:
         """Return the serialised CIB, reloading it first if the copy is stale."""
@@ -104,11 +106,11 @@ def watch(backend: Backend, render: Render, out: TextIO, start_threads: Callable
                     return ended[0].rc
                 changed.clear()
                 with lock:
-                    data, advice = document.data(backend), list(document.advice)
+                    data, advice, topics = document.data(backend), list(document.advice), document.topics
                 if news:
                     fencing = fencing_views(backend.client().fence_history())
                 under_way = b'op-status="-1"' in data or any(not record.state.is_over for record in fencing)
-                draw(render(data, ControllerStatus(advice, fencing)), out)
+                draw(render(data, ControllerStatus(advice, fencing, topics=topics)), out)
                 left.wait(REDRAW_EVERY_S)
     except KeyboardInterrupt:
         return exit_codes.OK

@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from cib.configuration import fencing_devices
+from cib.typed_views.claims import claims
 from crmd.client_errors import ClientError
 from crmd.recorded.fencer_adapter import watchdog_devices
 from crmsh.invocation.cib_selection import open_backend
@@ -211,6 +212,7 @@ def _check_known(target: str) -> None:
     document = open_backend().parsed()
     # The cluster may still be waiting to fence a node that was removed from the configuration.
     known = [element.get("uname", "") for element in document.root.iter("node", "node_state")]
+    known += (claim.node for claim in claims(document))
     if target.lower() not in (name.lower() for name in known):
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{target}'{did_you_mean(target, sorted(set(known)))}")
 

@@ -46,7 +46,8 @@ def outcome(backend: Backend, before: StateBeforeChange, promised: Collection[st
     `promised` lists the primitives that were predicted to run.
     """
     then, now = read_status_with_services(before.data, before.at), read_status_with_services(backend.parsed())
-    live = query_controller_status(backend)
+    if (live := query_controller_status(backend)) is not None:
+        live.merge_into(now)
     known = {(each.node, each.key, each.call) for each in then.failures}
     failed = [each for each in now.failures if (each.node, each.key, each.call) not in known]
     fencings = [each for each in live.fencing if each.why and each.asked >= before.at] if live is not None else []

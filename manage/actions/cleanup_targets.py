@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from cib.configuration import cluster_options
 from cib.tree.xml import Element, children, descendants, parent_of
 from cib.values.attribute_names import PROMOTION_SCORE, FailureName, base_name
 from crmd.client import ClientError
@@ -17,6 +18,8 @@ from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
+from manage.status.queries import claimed_on, node_is_online
+from manage.status.reader import read_status
 
 _PARENT_TAGS = ("group", "clone", "master")
 
@@ -85,6 +88,39 @@ def remove_node_everywhere(backend: Backend, name: str, force: bool = False) -> 
             raise
         identifier = name
     delete_node_status(backend, identifier, identifier)
+
+
+def check_node_is_down(backend: Backend, name: str) -> None:
+    """Raise ActionError if a node may still run resources, because the cluster cannot fence a deleted node."""
+    if backend.live and (risk := _removal_risk(read_copy(backend), name)):
+        raise ActionError(
+            1,
+            f"cannot delete node '{name}': {risk}. Start the node, or run 'crm node fence {name}'. "
+            f"Only if you have verified that it is powered off, run 'stonith_admin --confirm={name}'",
+        )
+
+
+def _removal_risk(copy: WorkingCopy, name: str) -> str:
+    if claimed := claimed_on(copy.cib, name):
+        return f"it may still run {', '.join(claimed)}"
+    is_unclean = any(node.name == name and node.unclean for node in read_status(copy.document).nodes)
+    return "it has not been fenced" if is_unclean and cluster_options(copy.document).stonith_enabled else ""
+
+
+def confirm_forced_removal(backend: Backend, name: str) -> list[str]:
+    """Treat the forced removal of an unreachable node as the confirmation that it is down.
+
+    Return the resources that may have been active there. Raises ActionError.
+    """
+    cib = read_copy(backend).cib
+    claimed = claimed_on(cib, name) if backend.live and not node_is_online(cib, name) else []
+    try:
+        if not claimed or name in backend.client().state().members:
+            return []
+        backend.client().confirm_fenced(name)
+    except ClientError as error:
+        raise ActionError(error.rc, error.text) from error
+    return claimed
 
 
 def _states(copy: WorkingCopy) -> list[Element]:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from cib.values.scalars import format_score
 from ipc import exit_codes
+from ipc.status_notices import Notices, claim_notices
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
 from manage.common.tool_error import Failure
@@ -65,6 +66,12 @@ def explain_placement(cluster: Cluster, name: str, node: str) -> ExplainedPlacem
         near = did_you_mean(error.name, error.known)
         raise Failure(exit_codes.NO_SUCH, f"there is no {error.what} '{error.name}'{near}") from None
     return ExplainedPlacement(found, text_lines(found))
+
+
+def with_claims(explanation: Explanation, notices: Notices) -> ExplainedPlacement:
+    """Return an explanation that begins with the claims that keep the DC from executing the scheduler's plan."""
+    blocking = claim_notices(notices, (part.id for part in explanation.parts))
+    return ExplainedPlacement(explanation, [*blocking, *text_lines(explanation)])
 
 
 def text_lines(explanation: Explanation) -> list[str]:

@@ -5,12 +5,15 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from crmd.client_errors import ClientError
-from ipc.status_notices import Topic
+from ipc.status_notices import Topic, claim_notices
 from ipc.version import NAME, VERSION
 from manage.cib_backend import Backend, BackendError
 from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 from manage.status.pending_actions import describe_pending
+from pengine.explain.availability_types import Service
 
 if TYPE_CHECKING:
     from crmd.messages import FenceRecord
@@ -38,6 +41,7 @@ class ControllerStatus:
         """
         status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
         status.topics = status.topics | self.topics
+        status.services = [self._with_claims(each) for each in status.services]
         status.fencing = self.fencing
         status.is_known = bool(status.summary.coordinator.name)
         status.activity = describe_pending(status, int(time.time()))
@@ -45,6 +49,16 @@ class ControllerStatus:
             status.summary.stack = self.stack
         if status.summary.coordinator.version == UNKNOWN:
             status.summary.coordinator.version = VERSION
+
+    def _with_claims(self, service: Service) -> Service:
+        """Correct the state of a service whose planned start the DC rejects."""
+        names = (name for part in service.parts for name in part.primitives if claim_notices(self.topics, (name,)))
+        if service.state != "changing" or (name := next(names, None)) is None:
+            return service
+        blocked = replace(service, cause=f"{name} may still be active elsewhere; see 'crm explain {name}'", targets=())
+        if service.is_served:
+            return replace(blocked, state="troubled", text=f"runs on {', '.join(service.nodes)}")
+        return replace(blocked, state="down", text="is blocked")
 
 
 def query_controller_status(backend: Backend) -> ControllerStatus | None:

@@ -6,6 +6,7 @@ from collections.abc import Collection
 
 from cib.document import Document
 from cib.tree.xml import Element, children, clone, descendants, finder, shell_of, without_status
+from cib.typed_views.claims import claims
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
 from ipc.text.integer_parsing import is_number
@@ -80,22 +81,22 @@ def _with_histories_of(element: Element, names: set[str]) -> Element:
 
 
 def active_among(cib: Element, resources: list[str]) -> list[str]:
-    """Return the given resources that are active on any node, in their original order."""
-    if not _has_history(cib):
+    """Return the given resources that may be active on any node, in their original order."""
+    active = {each.primitive for each in claims(Document(cib)) if not each.abandoned}
+    if not active and not _has_history(cib):
         return []
-    active: set[str] = set()
     pending = list(partial_status(Document(cib), resources).resources)
     while pending:
         view = pending.pop()
         pending += view.children
-        if view.running_on():
+        if view.running_on() or any(each.id in active for each in view.primitives()):
             active |= {view.id, view.full_id}
     return [name for name in resources if name in active]
 
 
 def _has_history(cib: Element) -> bool:
     status = _status(cib)
-    return status is not None and any(element.tag == "lrm_rsc_op" for element in descendants(status))
+    return status is not None and any(element.tag == "lrm_resource" for element in descendants(status))
 
 
 def active_nodes(cib: Element, resource: str) -> list[str]:
@@ -124,6 +125,12 @@ def placed_on(cib: Element, resource: str) -> list[str]:
 
 
 def running_on(cib: Element, node: str) -> list[str]:
-    """Return the IDs of the primitives that are active on a node."""
+    """Return the IDs of the primitives that may be active on a node."""
     primitives = [inner for view in read_status(Document(cib)).resources for inner in view.primitives()]
-    return list(dict.fromkeys(view.id for view in primitives if any(each.name == node for each in view.nodes)))
+    shown = (view.id for view in primitives if any(each.name == node for each in view.nodes))
+    return list(dict.fromkeys((*shown, *claimed_on(cib, node))))
+
+
+def claimed_on(cib: Element, node: str) -> list[str]:
+    """Return the primitives that the claim ledger lists as possibly active on a node."""
+    return sorted({each.primitive for each in claims(Document(cib)) if each.node == node})

@@ -16,7 +16,7 @@ from pengine.explain.service_availability import services
 from pengine.graph import Graph
 from pengine.local_timezone import process_zone
 from pengine.scheduler import schedule
-from pengine.status.cluster import read_cluster
+from pengine.status.cluster import for_display, read_cluster
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster
 
@@ -28,7 +28,7 @@ def read_status_with_services(data: Document | bytes, now: int | None = None) ->
     state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
     cluster = read_cluster(state, at)
     found = services(cluster, lambda: run_scheduler(state, at))
-    status = StatusReader(document.root, cluster, at).read()
+    status = StatusReader(document.root, for_display(cluster), at).read()
     status.services = found
     return status
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from msgspec import Struct
 
 from cib.values.attribute_names import base_name
+from ipc.status_notices import claim_notices
 from manage.common.suggested_fix import Remedy, advise
 from manage.simulation.inactive_resources import PLANNED, InactiveReason
 from manage.status.model import ClusterStatus, FailureView, ResourceView
@@ -93,6 +94,8 @@ def _describe_stopped(
             "Make sure that it is stopped there, then clear the failure", "crm resource cleanup", root, risk=risk
         )
         return idle(state, f"its {failure.task} failed on {failure.node}: {failure_cause(failure)}", way)
+    if claim_notices(status.topics, (root,)):
+        return idle(state, "the service may still be active elsewhere", show_reason(root), PLANNED)
     if reason is None:
         return idle(
             state,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ipc.status_notices import Topic
+from ipc.status_notices import CLAIM, Topic
 from manage.common.suggested_fix import Remedy, remedy
 from manage.status.model import ClusterStatus, NodeView, ResourceView
 from manage.status.notice_health_checks import topic_of
@@ -87,4 +87,4 @@ def _times(count: int) -> str:
 
 
 def _is_about(topic: Topic, name: str) -> bool:
-    return topic.code in ("state", "configuration", "migration-target") and name in topic.subjects
+    return topic.code in ("state", "configuration", "migration-target", CLAIM) and name in topic.subjects
