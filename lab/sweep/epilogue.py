@@ -25,6 +25,8 @@ def finish(case: Case, *, expects_recovery: bool) -> None:
         site.run(SLOW_MS)  # Reconnection attempts and slow fencing must end before the node returns.
     if expects_recovery:
         _check_failover(case)
+    if site.cluster.power.failures_left:
+        case.oracle.rejoining = {name for name in case.oracle.fenceable if site.machines[name].powered}
     _repair(site)
     removed: set[str] = set()
     problem = None

@@ -44,6 +44,8 @@ class Oracle(Observer):
         """The subjects that may be stopped or demoted, each with a node."""
         self.fenceable: set[str] = set()
         """The nodes that have had a fault. Each may be reset once."""
+        self.rejoining: set[str] = set()
+        """The nodes that return during their fencing. That fencing proves nothing, so one more reset is allowed."""
         self._fenced: set[str] = set()
         self._migration_sources: set[str] = set()
         """The nodes that still need the stop that completes a live migration."""
@@ -82,7 +84,7 @@ class Oracle(Observer):
         if machine.powered:
             if machine.name in self._fenced - self._site.isolated:
                 self._fenced.discard(machine.name)
-                self.fenceable.discard(machine.name)
+                (self.rejoining if machine.name in self.rejoining else self.fenceable).discard(machine.name)
             return
         is_guest = machine.name == REMOTE and self._site.cluster.remotes[REMOTE].launcher
         if reason != POWER_CUT and not is_guest and not self._may_fence(machine.name):

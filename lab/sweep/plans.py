@@ -90,6 +90,17 @@ _FINDINGS = (
     # A raw request deletes the entry of a node that runs the service, or the history of a disconnected node.
     "promotable idle erase-node",
     "remote idle unmanage connstop erase-lrm",
+    "bundle idle swap erase-node",
+    "primitive idle erase-state",
+    "remote idle erase-state",
+    # A restarted node waits for its peers while it runs an unmanaged resource.
+    "bundle idle rscmaint restrestart",
+    # The destination changes before a live migration is complete.
+    "migratable migrate_from restore move",
+    "migratable migrate_to restore",
+    # A member shuts down cleanly with a history that does not end in a plain stop.
+    "migratable migrate_to clone noderestart",
+    "remote idle maint carrierstop",
 )
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED = 200, 100
 
