@@ -80,12 +80,7 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
     operations = count * (nodes + 2)
     with Lab.create([f"node{number}" for number in range(1, nodes + 1)]) as lab:
         cluster = make(lab)
-        document = service.document(ids={str(number): name for number, name in enumerate(lab.nodes, 1)})
-        for name in lab.nodes:
-            cluster.boot(name, document)
-        cluster.start(lab.nodes)
-        cluster.settle("node1", online=nodes)
-        time.sleep(QUIET_S)
+        start_empty(cluster)
         xml = dummies(count, provider)
         before, begun = used_ms(lab.nodes.values()), boottime_ms()
         ended = _ours_started(cluster, xml) if isinstance(cluster, Ours) else _peer_started(cluster, xml, begun)
@@ -102,6 +97,25 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
     seconds_and_shares = [f"{spent / 1000:.1f}" for spent in (took_ms, used.total())]
     seconds_and_shares += [f"{spent / operations:.1f}" for spent in (took_ms, used.total())]
     return (title, *seconds_and_shares, rest)
+
+
+def start_empty(cluster: Ours | Peer) -> None:
+    """Start a cluster without resources on all nodes of its lab."""
+    names = list(cluster.lab.nodes)
+    document = service.document(ids={str(number): name for number, name in enumerate(names, 1)})
+    for name in names:
+        cluster.boot(name, document)
+    cluster.start(names)
+    cluster.settle("node1", online=len(names))
+    time.sleep(QUIET_S)
+
+
+def start_time_ms(cluster: Ours, count: int) -> int:
+    """Return the time that an empty Pacekeeper cluster needs to start `count` resources."""
+    xml, begun = dummies(count, PROVIDERS["ours"]), boottime_ms()
+    ended = _ours_started(cluster, xml)
+    _check(cluster, count)
+    return ended - begun
 
 
 def dummies(count: int, provider: str) -> str:
