@@ -18,7 +18,7 @@ CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "acknowledge_before_fsync": (0, 1, 2),
     "reused_generation": (0, 1, 2),
     "vote_before_fsync": (0, 1, 2),
-    "stale_orders_accepted": (13, 20, 26),
+    "stale_orders_accepted": (13320768444,),
     "operations_in_flight_forgotten": (0, 2, 3),
     "results_lost": (0, 1, 2),
     "patches_without_a_version_check": (4, 5, 0),
