@@ -34,7 +34,7 @@ class Case:
         self.saved_cib = console.core.document.to_bytes()
         self.site.trace.clear()
         self.site.log(f"DC: {dc.name}; instances: {self.site.services.instances}")
-        self.oracle = Oracle(self.site)
+        self.oracle = Oracle(self.site, self.host)
         if setup.moment != IDLE:
             self._begin_slow_operation()
 

@@ -63,13 +63,22 @@ def resume(case: Case) -> bool:
     if not case.site.has_quorum():
         return False
     case.oracle.requests -= {"maint", "nodemaint", "rscmaint", "unmanage"}
-    commands = [
+    return bool([command for command in _resume_commands(case) if case.admin.crm(f"{command} --yes")])
+
+
+def cannot_resume(case: Case) -> bool:
+    """Return whether maintenance must continue, because the partition rejects configuration changes."""
+    console = case.site.console()
+    return bool(console and console.state and not console.state.config_writes and _resume_commands(case))
+
+
+def _resume_commands(case: Case) -> list[str]:
+    return [
         *(f"maintenance off {name}" for name in _marked(case, "resources", "maintenance", "true")),
         *(f"resource manage {name}" for name in _marked(case, "resources", "is-managed", "false")),
         *(f"node ready {name}" for name in _marked(case, "nodes", "maintenance", "on", "true")),
         *("maintenance off" for _ in _marked(case, "crm_config", "maintenance-mode", "true")),
     ]
-    return bool([command for command in commands if case.admin.crm(f"{command} --yes")])
 
 
 def enable(case: Case) -> bool:

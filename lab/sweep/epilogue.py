@@ -23,7 +23,7 @@ def finish(case: Case, *, expects_recovery: bool) -> None:
         site.settle()
     if any(each.powered and not site.is_reachable(each) for each in site.machines.values()):
         site.run(SLOW_MS)  # Reconnection attempts and slow fencing must end before the node returns.
-    if expects_recovery:
+    if expects_recovery and not edits.cannot_resume(case):
         _check_failover(case)
     if site.cluster.power.failures_left:
         case.oracle.rejoining = {name for name in case.oracle.fenceable if site.machines[name].powered}

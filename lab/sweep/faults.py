@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from lab.simulator.nodes.machine import SimulatedMachine
 from lab.sweep.case import SLOW_MS, Case
-from lab.sweep.oracle import POWER_CUT, SUBJECTS
+from lab.sweep.oracle import POWER_CUT
 from lab.sweep.setups import APP, IDLE, MONITOR_MS, REMOTE, VM
 from lab.sweep.site import DEADTIME_MS
 
@@ -16,7 +16,7 @@ def stop_node(case: Case, machine: SimulatedMachine) -> bool:
     if not (case.site.is_reachable(machine) and machine.wanted):
         return False
     machine.stop_messaging()
-    _allow_managed_stops(case, machine.name)
+    case.oracle.allow_managed_stops(machine.name)
     _allow_consequences(case, machine)
     return True
 
@@ -44,7 +44,8 @@ def _restart(case: Case, stopped: list[SimulatedMachine], started: list[Simulate
     )
     if not case.site.reachable_members():
         for machine in case.site.machines.values():
-            if not machine.wanted and machine not in started:
+            is_disabled = machine.name == REMOTE and "connstop" in case.oracle.requests
+            if is_disabled or (not machine.wanted and machine not in started):
                 case.oracle.allow_fencing(machine.name)  # Startup fencing.
     for machine in started:
         machine.start_messaging()
@@ -191,16 +192,4 @@ def _allow_consequences(case: Case, lost: SimulatedMachine) -> None:
     """Allow the stops on other nodes that follow from a node's absence."""
     if lost.name in (case.host, case.spare):
         allow_failed_migration(case)
-    remaining = [each for each in case.site.reachable_members() if each.wanted and each is not lost]
-    if len(remaining) < len(case.setup.members) - 1:  # Quorum is lost.
-        for node in case.site.machines:
-            _allow_managed_stops(case, node)
-
-
-def _allow_managed_stops(case: Case, node: str) -> None:
-    oracle = case.oracle
-    if "maint" in oracle.requests or ("nodemaint" in oracle.requests and node == case.host):
-        return
-    for subject in SUBJECTS:
-        if subject != APP or not oracle.is_suspended:
-            oracle.allow_stop(subject, node)
+    case.oracle.allow_quorum_loss(lost.name)

@@ -37,8 +37,10 @@ class Harm(StrEnum):
 class Oracle(Observer):
     """The failures of one sequence, and the disruptions that its steps justify."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, host: str) -> None:
         self._site = site
+        self.host = host
+        """The node on which the tested resource began."""
         self.failures: dict[Harm, str] = {}
         self.stoppable: set[tuple[str, str]] = set()
         """The subjects that may be stopped or demoted, each with a node."""
@@ -75,6 +77,21 @@ class Oracle(Observer):
         for subject in SUBJECTS:
             self.allow_stop(subject, node)
 
+    def allow_managed_stops(self, node: str) -> None:
+        if "maint" in self.requests or ("nodemaint" in self.requests and node == self.host):
+            return
+        for subject in SUBJECTS:
+            if subject != APP or not self.is_suspended:
+                self.allow_stop(subject, node)
+
+    def allow_quorum_loss(self, lost: str) -> None:
+        """Allow the stops of all managed resources if the other members have no quorum without a node."""
+        machines = self._site.machines
+        remaining = [each for each in self._site.reachable_members() if each.wanted and each.name != lost]
+        if len(remaining) < sum(each.is_member for each in machines.values()) - 1:
+            for node in machines:
+                self.allow_managed_stops(node)
+
     def allow_fencing(self, node: str) -> None:
         self.has_faults = True
         self.fenceable.add(node)
@@ -91,6 +108,7 @@ class Oracle(Observer):
             self.report(Harm.NEEDLESS_FENCING, f"{machine.name} was reset: {reason}")
         if reason != POWER_CUT:
             self._fenced.add(machine.name)
+            self.allow_quorum_loss(machine.name)
         self.allow_fencing(machine.name)
 
     def _may_fence(self, node: str) -> bool:
