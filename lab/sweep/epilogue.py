@@ -26,7 +26,7 @@ def finish(case: Case, *, expects_recovery: bool) -> None:
     if expects_recovery and not edits.cannot_resume(case):
         _check_failover(case)
     if site.cluster.power.failures_left:
-        case.oracle.rejoining = {name for name in case.oracle.fenceable if site.machines[name].powered}
+        case.oracle.rejoining |= {name for name in case.oracle.fenceable if site.machines[name].powered}
     _repair(site)
     removed: set[str] = set()
     problem = None

@@ -113,6 +113,8 @@ def confirm_down(case: Case, machine: SimulatedMachine) -> bool:
     """Power off an absent node, and then confirm that it is down."""
     if case.site.is_reachable(machine) or case.setup.kind == "guest":
         return False
+    if machine.powered and machine.name in case.oracle.fenceable:
+        case.oracle.rejoining.add(machine.name)  # A slow device still acts on the request that it has received.
     machine.power_off(POWER_CUT)
     return case.admin.crm(f"node clearstate {machine.name} --yes")
 
