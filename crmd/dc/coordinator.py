@@ -560,7 +560,7 @@ class Coordinator:
         if requests := self._cib.stray_states():
             self._outbox.write(Upkeep("move node_state entries in the CIB to their nodes' new IDs"), requests)
             return
-        if self.register.restore_erased():
+        if self.register.restore_erased(self._left):
             return
         if self.execution.claims.review(self._left, may_write_configuration=self._quorum.config_writes):
             return

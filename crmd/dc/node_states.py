@@ -238,12 +238,13 @@ class NodeRegister:
         if requests := self._cib.numbers.to_keep(self._cib.document):
             self._outbox.write(Upkeep("record the highest node ID"), requests)
 
-    def restore_erased(self) -> bool:
-        """Record a joined node again if a client has erased its state, and return whether there was one.
+    def restore_erased(self, left: dict[str, int]) -> bool:
+        """Record a node again if a client has erased its state, and return whether there was one.
 
-        The scheduler would otherwise fence the healthy member as a node that it has never seen.
+        The scheduler would otherwise fence a healthy or cleanly stopped member as a node that it has never seen.
         """
-        recorded = {name for name, row in self._cib.node_rows().items() if row.in_ccm or row.online}
+        rows = self._cib.node_rows()
+        recorded = {name for name, row in rows.items() if row.in_ccm or row.online}
         missing = {each.member.name for each in self._join.members if not self._was_fenced(each.member)} - recorded
         erased = [name for name in self._cib.node_names() if name in missing and self._join.joined(name)]
         for name in erased:
@@ -251,8 +252,8 @@ class NodeRegister:
                 self._cib.member_held(name, idle=False) if self._gate.holds(name) else self._cib.member_joined(name)
             )
             self._outbox.write(JoinRecorded((name,)), requests)
-        if requests := self._execution.routes.restore_erased():
-            self._outbox.write(Upkeep("restore the state of a remote node"), requests)
+        if requests := [*self._unrecorded_leaves(rows, left), *self._execution.routes.restore_erased()]:
+            self._outbox.write(Upkeep("restore the state of a node"), requests)
         return bool(erased or requests)
 
     def quorum(self, quorum: Quorum) -> None:
@@ -298,10 +299,7 @@ class NodeRegister:
         for name, row in rows.items():
             if name not in present:
                 requests += self._absent_requests(name, row, clean=name in left or name in idle)
-        for node in self._cib.node_names():
-            if node in left and node not in present and node not in rows:
-                # The CIB has no state for this node, for example after the view's only controller restarted.
-                requests += self._cib.member_gone(node, clean=True)
+        requests += self._unrecorded_leaves(rows, left)  # for example after the view's only controller restarted
         self._outbox.write(JoinRecorded(tuple(names)), requests)
         for name in names:
             member = self._join.find(name)
@@ -310,6 +308,12 @@ class NodeRegister:
             member.recorded = True
             self._execution.take_over(told[name], member.request.table, now)
         self._resets_changed(over, now)  # Includes fencer reports that arrived during the join.
+
+    def _unrecorded_leaves(self, rows: dict[str, NodeRow], left: dict[str, int]) -> list[CibRequest]:
+        """Return the requests that record the clean shutdown of nodes that have no state in the CIB."""
+        missing = (node for node in self._cib.node_names() if node in left and node not in rows)
+        absent = (node for node in missing if self._join.find(node) is None)
+        return [request for node in absent for request in self._cib.member_gone(node, clean=True)]
 
     def _without_controller(self, member: Member, row: NodeRow | None) -> list[CibRequest]:
         name = member.name

@@ -93,6 +93,7 @@ _FINDINGS = (
     "bundle idle swap erase-node",
     "primitive idle erase-state",
     "remote idle erase-state",
+    "primitive idle nodestop erase-state",
     # A restarted node waits for its peers while it runs an unmanaged resource.
     "bundle idle rscmaint restrestart",
     # The destination changes before a live migration is complete.
