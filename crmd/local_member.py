@@ -223,6 +223,10 @@ class LocalMember:
         If this node was stopping its resources because it had dropped out of the cluster, cancel the remaining stops.
         """
         view = message.view
+        for member in view.members:
+            known_generation = self.membership.generations.get(member.name, member.generation)
+            if member.name != self._me and known_generation != member.generation:
+                self.clients.controller_away(member.name)  # No view may have shown the restarted node as absent.
         self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled, voters=self.cib.voters)
         self.node.generation = self.membership.generations[self._me]
         known = (pair for pair in self.follower.deaf if not set(pair) <= set(view.names))

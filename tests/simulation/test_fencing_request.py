@@ -56,3 +56,17 @@ def test_an_earlier_fencing_does_not_confirm_a_request_whose_reply_is_lost(stage
 
     with pytest.raises(ClientError, match=r"could not be fenced|unknown whether"):
         fence_node.request_fencing(client, "r2")
+
+
+def test_a_request_ends_if_the_dc_reboots_between_two_views(stage):
+    stage.ask("c", Fence(1, "r2", "reboot", 60_000))
+    stage.run(50)
+    stage.answers.clear()
+
+    stage.power_cut("a")
+    stage.boot("a")
+    stage.run(500)
+    stage.install("a", "b", "c")
+    stage.run(3000)
+
+    assert [type(reply) for _, _, reply in stage.answers] == [Failed]
