@@ -7,6 +7,7 @@ from crmd.messages import ApplyCib
 from crmd.recorded.cib_view import CibView
 from lab.simulator.scenario import primitive
 from lab.simulator.scripted_cluster import Stage
+from tests.simulation.remote_stage import constrain, location
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 
 pytestmark = pytest.mark.simulation
@@ -112,6 +113,7 @@ def test_an_abandoned_migration_is_removed_from_the_history_of_a_remote_source()
     stage = migrating("r1", "b")
     stage.results["b", "vm", "stop"] = (-1, 1000)
     stage.clients.prefer("vm", "a")
+    constrain(stage, location("vm", "b", "-INFINITY"))
 
     stage.run_until(lambda: stage.where("vm") == ["a"])
 
