@@ -65,7 +65,8 @@ class Gate:
         others = [each for each in others if not _are_distinct_instances(name, each.resource)]
         limit = _limit(action, "clone_max") if base_name(name) == name else 1
         if len(others) < limit or (limit > 1 and may_run_beside(action, len(self._cib.node_names()))):
-            return [each for each in others if each.node == node]
+            # The clone's limit does not show that another resource tolerates a second instance.
+            return [each for each in others if each.node == node or each.primitive != base_name(name)]
         return others
 
     def _predecessors(self, operation: Operation) -> list[Claim]:

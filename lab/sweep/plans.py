@@ -87,6 +87,7 @@ _FINDINGS = (
     # A service passes to another resource.
     "primitive idle swap",
     "group idle passon",
+    "promotable promote swap power",
     # A raw request deletes the entry of a node that runs the service, or the history of a disconnected node.
     "promotable idle erase-node",
     "remote idle unmanage connstop erase-lrm",
