@@ -187,7 +187,7 @@ PARAMETERS = (
         "check_link_status",
         "Fail when the link is down",
         "Make start and monitor fail if the interface has no carrier, for example because its cable is unplugged.\n"
-        "Also set the meta attribute failure-timeout, or the address stays stopped after all nodes have lost the link.",
+        "Also set the meta attribute start-retry-delay, or the address stays stopped after all nodes lose the link.",
         kind="boolean",
         default="false",
         former="monitor_link",

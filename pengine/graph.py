@@ -32,6 +32,8 @@ BUNDLE_PART = "CRM_meta_bundle"
 """The attribute that gives the bundle id in operations of a bundle's containers, addresses and connections."""
 BUNDLE_HOST = "CRM_meta_bundle_host"
 """The attribute that gives the container's host in operations of a bundle's connections."""
+START_RETRY = "start_retry"
+"""The meta attribute that marks a `clear_failcount` as the retry of a failed start."""
 
 
 class Busy(NamedTuple):

@@ -174,7 +174,9 @@ class IncrementalScheduler:
         """
         part = _partial_state(state, components, resting, self._nodes)
         departures = _departures(state, resting, self._nodes)
-        return read_cluster(part, now, departures=departures, confirmed=confirmed)
+        cluster = read_cluster(part, now, departures=departures, confirmed=confirmed)
+        cluster.whole_state = state
+        return cluster
 
     def _components_to_schedule(
         self, before: Components, components: Components, last: ClusterState, state: ClusterState

@@ -45,6 +45,7 @@ from pengine.transition.promotions_after_probes import order_promotions_after_pr
 from pengine.transition.remote_orderings import order_remote_actions
 from pengine.transition.removed_resource_orderings import block_replacements, order_after_removed
 from pengine.transition.resource_actions import create_actions
+from pengine.transition.start_retries import schedule_start_retries
 from pengine.working_set.cluster_model import Cluster, Resource
 from pengine.working_set.constraint_targets import index_history_names
 from pengine.working_set.nodes import apply_node_health
@@ -117,6 +118,17 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
 
     With `complete`, optional actions are also created for resources that are already in the desired state.
     """
+
+    def trial(state: ClusterState) -> Cluster:
+        supposed = read_cluster(state, cluster.now, sanitized=cluster.sanitized)
+        _run_stages(supposed, complete=False)
+        return supposed
+
+    _run_stages(cluster, complete=complete)
+    schedule_start_retries(cluster, trial)
+
+
+def _run_stages(cluster: Cluster, *, complete: bool) -> None:
     sys.setrecursionlimit(max(sys.getrecursionlimit(), _RECURSION_MAX))
     index_history_names(cluster)
     apply_node_health(cluster)

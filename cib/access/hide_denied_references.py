@@ -15,7 +15,7 @@ from cib.document import Document
 from cib.tree.xml import Element, elements, finder, name_of
 from cib.typed_views.claims import records_of
 from cib.validation.id_integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
-from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, base_name
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, START_RETRIES, base_name
 
 _SKIPPED_SECTIONS = frozenset({"acls", "nodes", "status"})
 """Sections that contain no ids that could be referenced as resources."""
@@ -148,8 +148,8 @@ def _node_records(document: Document, resources: set[str]) -> list[Element]:
 
 
 def _resource_of(attribute: str) -> str:
-    """Return the resource that a fail count, last-failure or promotion attribute belongs to, or an empty string."""
-    for prefix in (FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE):
+    """Return the resource that a failure or promotion attribute belongs to, or an empty string."""
+    for prefix in (FAIL_COUNT, LAST_FAILURE, START_RETRIES, PROMOTION_SCORE):
         if attribute.startswith(prefix):
             return base_name(attribute.removeprefix(prefix).partition("#")[0])
     return ""

@@ -80,6 +80,14 @@ RESOURCE_META = (
     ),
     Setting("resource-stickiness", "score", "0", "Sets the score with which the resource prefers its current node"),
     Setting(
+        "start-retry-delay",
+        "duration",
+        "0",
+        "Sets the delay before a failed start is retried, if the resource has no node left to run on (0 means never)",
+        "The delay doubles with each retry, up to 5 minutes. This Pacekeeper extension never retries after a failed "
+        "stop, or if a running resource would have to move or restart.",
+    ),
+    Setting(
         "target-role",
         "select",
         "Started",

@@ -15,6 +15,7 @@ VERSION_ATTRIBUTES = ("admin_epoch", "epoch", "num_updates")
 """The attributes of `cib` that hold its version, most significant first."""
 FAIL_COUNT = "fail-count-"
 LAST_FAILURE = "last-failure-"
+START_RETRIES = "#start-retries-"
 LEFT_RUNNING = "left-running"
 """The node attribute that lists the resources left running when the node's cluster services stopped."""
 SHUTDOWN = "shutdown"
@@ -75,8 +76,13 @@ def last_failure_name(resource: str, operation: str, interval_ms: int) -> str:
     return f"{LAST_FAILURE}{resource}#{operation}_{interval_ms}"
 
 
+def start_retries_name(resource: str) -> str:
+    """Return the name of the attribute that counts a resource's retries since its last successful start on a node."""
+    return f"{START_RETRIES}{resource}#start_0"
+
+
 class FailureName(msgspec.Struct):
-    """The components of a `fail-count-` or `last-failure-` attribute name."""
+    """The components of a `fail-count-`, `last-failure-` or `#start-retries-` attribute name."""
 
     resource: str
     operation: str
@@ -84,8 +90,8 @@ class FailureName(msgspec.Struct):
 
     @classmethod
     def parse(cls, name: str) -> FailureName | None:
-        """Parse an attribute name. Return None unless it is a fail count or last-failure attribute."""
-        for prefix in (FAIL_COUNT, LAST_FAILURE):
+        """Parse an attribute name. Return None unless it records a resource's failures."""
+        for prefix in (FAIL_COUNT, LAST_FAILURE, START_RETRIES):
             if name.startswith(prefix):
                 resource, hash_, rest = name[len(prefix) :].rpartition("#")
                 operation, line, interval = rest.rpartition("_")

@@ -56,7 +56,7 @@ from manage.status import health_check_results
 from manage.wizards import descriptions
 from pengine.causes import incident_events
 from pengine.explain import availability_types, explanation_types
-from pengine.working_set import score_change_log
+from pengine.working_set import constraint_types, score_change_log
 from stonith import messages
 
 SCHEMA_NAMES: dict[str, type] = {
@@ -130,6 +130,7 @@ SCHEMA_NAMES: dict[str, type] = {
     "Order": definitions.Order,
     "Overview": overview.Overview,
     "PartView": explanation_types.PartView,
+    "StartRetry": constraint_types.StartRetry,
     "PastPlacement": history.PastPlacement,
     "PermittedTask": users_and_roles.PermittedTask,
     "Planned": transitions.Planned,

@@ -62,7 +62,7 @@ from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.graph_filters import without
 from crmd.recorded.remote_node_states import Container
-from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
+from crmd.recorded.resource_cleanup import allow_start_retry, clear_last_failure, delete_resource_state
 from crmd.recorded.transition_actions import (
     RSC_OP,
     TransitionKey,
@@ -78,7 +78,7 @@ from ipc.status_notices import Notices
 from ipc.time_units import Milliseconds
 from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
-from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph
+from pengine.graph import CRM_EVENT, PSEUDO_EVENT, START_RETRY, Action, Busy, Graph
 
 PATIENCE_TIMER = Timer(TimerOwner.DC, "patience")
 PATIENCE_MS = 500
@@ -577,6 +577,12 @@ class Execution:
                     self._outbox.write(ClaimsSaved((node, order)), requests, force=True)
                 else:
                     self._outbox.send(node, order)
+            case "clear_failcount" if meta(action, START_RETRY):
+                # The executor would report the failure to the next DC, and a hard error would then stop the resource.
+                if self.routes.accepts_requests(node):
+                    self.routes.send(node, ForgetOrder(stamp, START_RETRY, resource))
+                self._outbox.write(Upkeep("retrying a failed start"), allow_start_retry(self._cib, node, resource))
+                self._recompute = Due.NOW
             case "clear_failcount":
                 names = failures_of(self._cib.transient(node), resource)
                 recorded = clear_last_failure(self._cib, node, resource)

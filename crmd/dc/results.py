@@ -26,6 +26,7 @@ from crmd.recorded.operation_history import (
     single_results,
     unknown_resources,
 )
+from crmd.recorded.resource_cleanup import reset_start_retries
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
 from lrmd.messages import Finished, ResourceTable
@@ -172,6 +173,7 @@ class ResultIntake:
             else:
                 requests += live_migrations.left_out(self._cib, result)
             requests += self._routes.after_result(node, result)
+            requests += reset_start_retries(self._cib, node, result)
             if judgement.count:
                 operation = result.operation
                 task = recorded_task(operation.action, int(result.status))

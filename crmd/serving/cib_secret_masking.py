@@ -16,7 +16,7 @@ from cib.document import Document
 from cib.operations import read
 from cib.requests import Request
 from cib.tree.xml import Element, clone, finder, select_marked
-from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, base_name
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, START_RETRIES, base_name
 from crmd.messages import PrivateValues
 
 MASK = "******"
@@ -99,7 +99,7 @@ class MaskedCib:
             return True
         if not value or not _SECRET.search(name):
             return False
-        if name.startswith((FAIL_COUNT, LAST_FAILURE)):
+        if name.startswith((FAIL_COUNT, LAST_FAILURE, START_RETRIES)):
             return False
         for primitive in _PRIMITIVES(self.original.root):
             resource = primitive.get("id", "")

@@ -64,7 +64,7 @@ def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, Inacti
             text = ""
         behind = _blocking_resource(name, part, views, parts_of)
         found[name] = InactiveReason(
-            text or describe_causes(part),
+            (text or describe_causes(part)) + (f"; {part.retry.text}" if part.retry else ""),
             ways[0] if len(ways) == 1 else None,
             kind,
             behind,

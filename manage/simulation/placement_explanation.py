@@ -169,6 +169,8 @@ def _on_node(reason: Reason, identifier: str) -> str:
 
 def _part_lines(part: PartView) -> list[str]:
     lines = [f"{_headline(part)}."]
+    if part.retry is not None:
+        lines.append(f"{part.retry.text[0].upper()}{part.retry.text[1:]}.")
     if part.promotion is not None and part.verdict not in ("promotes", "demotes"):
         does = "It is promoted" if part.role == "Promoted" else "It is not promoted"
         lines.append(f"{does} because {cause(part.promotion, part.id)}.")

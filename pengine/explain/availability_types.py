@@ -13,7 +13,7 @@ State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off
 - troubled: running, but with a problem.
 - changing: being started, moved, restarted or stopped.
 - waits: waiting for an event such as fencing, a ticket or quorum.
-- down: down until an administrator intervenes.
+- down: down until an administrator intervenes, or until the retry of a failed start succeeds.
 - unknown: the cluster cannot determine the state.
 - off: stopped on request.
 """

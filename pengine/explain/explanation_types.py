@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
+from pengine.working_set.constraint_types import StartRetry
 from pengine.working_set.score_change_log import Contribution
 
 FAILURE_KINDS = (
@@ -93,6 +94,7 @@ class PartView(msgspec.Struct):
     promotion: Reason | None = None
     ignored: list[str] = []
     """The colocations that were ignored because they would have excluded every node."""
+    retry: StartRetry | None = None
 
     @property
     def destination(self) -> str | None:

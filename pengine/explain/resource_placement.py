@@ -36,6 +36,7 @@ from pengine.explain.ban_reasons import (
     withheld_promotion,
 )
 from pengine.explain.explanation_types import ActionView, Explanation, NodeScore, PartView, Reason
+from pengine.status.failed_starts import recorded_name
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.score_change_log import Contribution
@@ -138,6 +139,7 @@ class _Explainer:
             action_views(self._cluster, resource),
             self._promotion(resource),
             list(dict.fromkeys(ignored)),
+            self._cluster.start_retries.get(recorded_name(resource)) if target is None else None,
         )
 
     def _is_reported(self, view: NodeScore) -> bool:

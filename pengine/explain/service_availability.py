@@ -21,10 +21,11 @@ from pengine.document.constraints import ColocationDefinition
 from pengine.explain.availability_types import Service, ServicePart, failure_description
 from pengine.explain.ban_reasons import is_blocked_multiply_active, tickets_of
 from pengine.graph import Graph
+from pengine.status.failed_starts import recorded_name
 from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failure
 from pengine.status.resource_state import is_multiply_active
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
-from pengine.working_set.constraint_types import FailedOperation
+from pengine.working_set.constraint_types import FailedOperation, StartRetry
 from pengine.working_set.nodes import is_connecting
 from pengine.working_set.operation_settings import find_operation, operation_meta
 
@@ -444,10 +445,14 @@ class _RecoveryForecast:
         if held := [node.name for node in self._cluster.nodes if node.pending and node.name in unasked]:
             text = f"is considered down until it can be probed on {_listed(held)}"
             return replace(service, state="waits", text=text)
-        if ticket := next(filter(None, (self._ticket(each, set()) for each in absent)), ""):
+        seen: set[str] = set()
+        needed = [one for each in absent for one in _with_dependencies(each, seen)]
+        if ticket := next(filter(None, map(self._ticket, needed)), ""):
             return replace(service, state="waits", text=f"is down and is waiting for ticket {ticket}")
         if any(each.found.blocked and not is_blocked_multiply_active(each) for each in absent):
             return replace(service, text="is blocked and needs attention")
+        if retry := self._next_retry(needed):
+            return replace(service, text=f"is down ({retry.text})")
         is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
         return replace(
             service, text=f"is {'not promoted on any node' if is_unpromoted else 'down'} and needs attention"
@@ -498,20 +503,33 @@ class _RecoveryForecast:
             return "moved to"
         return "restarted on" if before else "started on"
 
-    def _ticket(self, resource: Resource, seen: set[str]) -> str:
-        """Return a ticket that the resource or one of its dependencies lacks, or ""."""
-        seen.add(resource.id)
+    def _ticket(self, resource: Resource) -> str:
+        """Return a ticket that the resource lacks, or ""."""
         for constraint in tickets_of(resource):
             granted, standby = self._cluster.tickets.get(constraint.ticket, (False, False))
             if not granted or standby:
                 return constraint.ticket
-        needed = [
-            each.primary for one in (resource, resource.top()) for each in one.this_with if each.score >= INFINITY
-        ]
-        blockers = (action.blocked_by for action in resource.work.actions)
-        needed += [action.resource for action in blockers if action is not None and action.resource is not None]
-        others = [each for top in needed for each in _primitives(top)]
-        return next(filter(None, (self._ticket(each, seen) for each in others if each.id not in seen)), "")
+        return ""
+
+    def _next_retry(self, needed: list[Resource]) -> StartRetry | None:
+        """Return the earliest retry of a failed start among these primitives and their containers."""
+        parts = (part for each in needed for part in (each, *_containers(each.outermost())))
+        retries = (self._cluster.start_retries.get(recorded_name(part)) for part in parts)
+        return min((each for each in retries if each and each.due), key=lambda each: each.due, default=None)
+
+
+def _with_dependencies(resource: Resource, seen: set[str]) -> Iterator[Resource]:
+    """Yield a primitive and the primitives that it needs in order to run, except those whose IDs are in `seen`."""
+    if resource.id in seen:
+        return
+    seen.add(resource.id)
+    yield resource
+    needed = [each.primary for one in (resource, resource.top()) for each in one.this_with if each.score >= INFINITY]
+    blockers = (action.blocked_by for action in resource.work.actions)
+    needed += [action.resource for action in blockers if action is not None and action.resource is not None]
+    for top in needed:
+        for each in _primitives(top):
+            yield from _with_dependencies(each, seen)
 
 
 def _reachable_actions(graph: Graph) -> set[int]:

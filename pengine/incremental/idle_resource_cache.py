@@ -14,6 +14,7 @@ from pengine.incremental.independent_resource_sets import Component, Components
 from pengine.incremental.promotion_candidates import PromotionCandidates
 from pengine.incremental.utilization_accounting import capacity_only_decreases, capacity_placeholders
 from pengine.status.failcounts import expected_rc
+from pengine.status.failed_starts import START_RETRY_DELAY
 from pengine.working_set.cluster_model import Cluster, Node, Resource, is_ban
 from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.skipped_resources import AssignmentKey, SkippedResource
@@ -299,8 +300,8 @@ def _may_cache(cluster: Cluster, components: Components) -> bool:
 def _uncacheable_components(cluster: Cluster, components: Components) -> set[str] | None:
     """Return the components (sets of linked resources) whose scheduling results must not be cached.
 
-    These have a scheduler warning, a failure that will expire, or a removed resource. Return None if a warning cannot
-    be attributed to any constraint or resource.
+    These have a scheduler warning, a failure that may expire or be retried, or a removed resource. Return None if a
+    warning cannot be attributed to any constraint or resource.
     """
     uneasy: set[str] = set()
     for name in cluster.noted:
@@ -314,10 +315,14 @@ def _uncacheable_components(cluster: Cluster, components: Components) -> set[str
     # A removed resource shares its history with a configured resource of the same name.
     namesakes = [components.containing(resource.id) for resource in cluster.resources if resource.removed]
     uneasy.update(component.name for component in namesakes if component is not None)
-    timed = {resource.base_id for resource in cluster.by_id.values() if resource.settings.failure_timeout_ms > 0}
+    timed = {
+        resource.base_id: resource.outermost().id
+        for resource in cluster.by_id.values()
+        if resource.settings.failure_timeout_ms > 0 or START_RETRY_DELAY in resource.meta
+    }
     if timed:
-        for name in _recently_failed(cluster, timed):
-            component_of = components.containing(name)
+        for name in _recently_failed(cluster, set(timed)):
+            component_of = components.containing(timed[name])
             if component_of is not None:
                 uneasy.add(component_of.name)
     return uneasy

@@ -35,6 +35,7 @@ from pengine.working_set.constraint_types import (
     Location,
     OperationDigests,
     OrderingRequest,
+    StartRetry,
     TicketConstraint,
 )
 from pengine.working_set.node_attribute_values import NodeValues
@@ -444,6 +445,7 @@ class Cluster:
         "score_rows",
         "short_of_room",
         "standings",
+        "start_retries",
         "state",
         "taken",
         "tickets",
@@ -452,10 +454,13 @@ class Cluster:
         "unmanaged",
         "unprobed_targets",
         "usable",
+        "whole_state",
     )
 
     def __init__(self, state: ClusterState, now: int) -> None:
         self.state = state
+        self.whole_state = state
+        """The state including the resources that an incremental run skips."""
         self.now = now
         self.context = RuleContext(now=now, zone=state.zone)
         """The context for rules that concern no particular resource or node. It collects the earliest recheck time."""
@@ -538,6 +543,8 @@ class Cluster:
         self.failed_keys: set[tuple[str, int]] = set()
         """The operation key and node index of each entry in `failed_operations`."""
         self.clear_failcounts: set[tuple[str, int]] = set()
+        self.start_retries: dict[str, StartRetry] = {}
+        """The next retry of each primitive, by `pengine.status.failed_starts.recorded_name`."""
         self.restart_containers: list[Resource] = []
         self.possible_arrivals: list[tuple[Resource, str, Node]] = []
         """Live migrations that may have reached their target, as (resource, source node name, target node)."""

@@ -138,6 +138,15 @@ class FailedOperation(msgspec.Struct, eq=False):
     entry: HistoryEntry
 
 
+class StartRetry(msgspec.Struct, frozen=True):
+    """The next retry of a failed start (see the meta attribute `start-retry-delay`)."""
+
+    node: str
+    due: int
+    """The time of the retry in seconds since the epoch, or 0 if a retry would interrupt a running resource."""
+    text: str
+
+
 class OperationDigests(msgspec.Struct):
     """The digests of an operation's configured parameters, for comparison with the operation history.
 

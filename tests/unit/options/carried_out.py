@@ -377,6 +377,13 @@ def where_a_resource_runs_long_after_a_failure(setting):
     return _dies(f"{UNFENCED}; {A} meta migration-threshold=1 {setting}", for_s=35).where("a")
 
 
+@effect("resource", "start-retry-delay", {None: 1, "5s": 3})
+def how_often_a_failing_start_is_attempted(setting):
+    cluster = Watched(f"{UNFENCED}; {A} meta {setting}", ("n1",))
+    cluster.results["n1", "a", "start"] = (OcfExit.GENERIC, 20)
+    return len(cluster.up(for_s=25).times("start a"))
+
+
 def _after_death_with(change: Request | None) -> tuple[list[int], list[str]]:
     cluster = Watched(f"{UNFENCED}; {A}; {ON_N3}").up()
     if change is not None:
