@@ -116,7 +116,7 @@ def test_special_characters_do_not_split_a_value() -> None:
     apply_wizard(copy, fill(load("filesystem"), {"id": "fs", "device": device, "directory": "/d", "fstype": "ext4"}))
     element = copy.find("fs")
     assert element is not None
-    assert {pair.get("name"): pair.get("value") for pair in element.iter("nvpair")} == {
+    assert {pair.get("name"): pair.get("value") for pair in element.iterfind("instance_attributes/nvpair")} == {
         "device": device,
         "directory": "/d",
         "fstype": "ext4",
@@ -135,7 +135,7 @@ def test_web_service_matches_the_haresources_example() -> None:
     made = [element for element in copy.objects() if element.tag == "primitive"]
     assert [element.get("type") for element in made] == [member.type for member in imported]
     for element, member in zip(made, imported, strict=True):
-        parameters = {pair.get("name"): pair.get("value") for pair in element.iter("nvpair")}
+        parameters = {pair.get("name"): pair.get("value") for pair in element.iterfind("instance_attributes/nvpair")}
         assert parameters == dict(member.parameters)
 
 
