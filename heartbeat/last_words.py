@@ -32,8 +32,11 @@ from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
 from heartbeat.realtime_scheduling import become_realtime, boot_clock
 from ipc.files.node_directories import NodeDirectories
-from ipc.log.record import Level, Note, render
+from ipc.log.log_file import LogFile, log_line
+from ipc.log.record import Level, Note
 from ipc.log.rotation import follow_rotation
+
+_OUTPUT = LogFile()
 
 Transport = Callable[[bytes], None]
 """A function that sends an announcement by another transport than the plan's links."""
@@ -129,6 +132,7 @@ class CrashAnnouncer:
             text = "Some resources could not be stopped. Without fencing, the other nodes will start them anyway"
             self._note("critical", "last_words.failed", text)
             self._repeat(self._plan.failed)
+        _OUTPUT.flush()
         discard_plan(self._run)
         return remains == "empty"
 
@@ -159,9 +163,7 @@ class CrashAnnouncer:
 
 
 def _log(node: str, note: Note) -> None:
-    line = f"{time.strftime('%Y-%m-%d %H:%M:%S')} {node} last_words[{os.getpid()}] {render(note)}\n"
-    with contextlib.suppress(OSError):  # a full disk must not end the process
-        os.write(2, line.encode(errors="replace"))
+    _OUTPUT.write(log_line(node, "last_words", note))
 
 
 if __name__ == "__main__":

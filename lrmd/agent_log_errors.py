@@ -8,7 +8,7 @@ from ipc.access.secret_files import MARK
 from lrmd.execution_outcome import printable
 from lrmd.messages import OcfExit, Operation
 
-_TAIL_BYTES = 256 * 1024
+TAIL_BYTES = 256 * 1024
 _LENGTH_MAX = 200
 _STAMP = re.compile(
     r"\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,]?\d*(?: [A-Z]{3,4})?\]?\s*(?:\[\w+\]\s*)?(?:\d+#\d+:\s*)?"
@@ -65,7 +65,7 @@ def _read_tail(log: str) -> bytes:
         kept = os.fstat(descriptor)
         if not stat.S_ISREG(kept.st_mode):
             return b""
-        return os.pread(descriptor, _TAIL_BYTES, max(0, kept.st_size - _TAIL_BYTES))
+        return os.pread(descriptor, TAIL_BYTES, max(0, kept.st_size - TAIL_BYTES))
     except OSError:
         return b""
     finally:

@@ -1,14 +1,12 @@
 """The executor's I/O layer, which feeds socket, timer and process events to the core and performs its effects."""
 
 import asyncio
-import contextlib
 import fcntl
 import os
 import signal
 import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime
 from functools import partial
 from typing import IO, Any, assert_never
 
@@ -16,7 +14,8 @@ import msgspec
 
 from ipc.agent_classes import WITH_PARAMETERS
 from ipc.files.node_directories import NodeDirectories
-from ipc.log.record import Note, render
+from ipc.log.log_file import LogFile, log_line
+from ipc.log.record import Note
 from ipc.log.rotation import reopen_output
 from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
@@ -29,6 +28,7 @@ from lrmd.agent_environment import exit_reason
 from lrmd.agent_error_output import error_lines, has_failed
 from lrmd.agent_finder import AgentFinder
 from lrmd.agent_log_errors import logged_problems, logged_reason
+from lrmd.agent_log_relay import AgentLogRelay
 from lrmd.agent_metadata import NEED_TRAITS, RELOAD
 from lrmd.agent_path import installed_commands, provide_commands
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, ProcessEnd, signal_group
@@ -76,6 +76,7 @@ from lrmd.supervisor_link import SupervisorLink
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05
+TICK_S = 1.0
 
 EXIT_LOCKED = 75
 """Another executor holds this run directory (EX_TEMPFAIL)."""
@@ -89,6 +90,7 @@ class ExecutorDaemon:
 
         The worker process that launches agents is started first, so that it initialises while the rest is being set up.
         """
+        self._output = LogFile()
         self._system_log = SystemLog("lrmd", environ.get(FACILITY_VARIABLE, ""))
         self._processes = AgentProcesses(self._begun, self._agent_ended, self._agent_lost)
         self._processes.start_worker()
@@ -99,6 +101,7 @@ class ExecutorDaemon:
         commands = provide_commands(directories.run / "commands", installed_commands())
         self._finder = AgentFinder(directories, commands, environ)
         self._finder.provide_state_directory()
+        self._agent_log = AgentLogRelay(directories.run, self._finder.base)
         self._secrets = SavedSecrets(self._finder, self._run)
         self._questions = ToolQueries(
             self._finder, self._begin_question, self._end_question, may_change_user=os.geteuid() == 0
@@ -151,6 +154,7 @@ class ExecutorDaemon:
         self._handle(recovered)
         for run_id, pid in alive.items():
             self._watch(run_id, pid, self._leftover_gone)
+        self._tick()
         server = await unix_sockets.serve(self._directories.lrmd_socket, self._clients.serve)
         supervisor = asyncio.create_task(self._stop_all() if stop_all else self._supervisor.follow())
         supervisor.add_done_callback(self._link_ended)
@@ -161,6 +165,12 @@ class ExecutorDaemon:
             server.close()
             self._kill_unrecorded()
             self._processes.close()
+            self._agent_log.flush()
+            self._output.flush()
+
+    def _tick(self) -> None:
+        self._agent_log.copy()
+        asyncio.get_running_loop().call_later(TICK_S, self._tick)
 
     async def _stop_all(self) -> None:
         self._handle(StopEverything("the previous executor and its supervisor have died"))
@@ -168,6 +178,7 @@ class ExecutorDaemon:
     def _reopen_logs(self) -> None:
         """Reopen the log file after log rotation."""
         reopen_output()
+        self._agent_log.reopen()
         self._processes.reopen_logs()
 
     def _link_ended(self, task: "asyncio.Task[None]") -> None:
@@ -237,6 +248,7 @@ class ExecutorDaemon:
 
     def _agent_ended(self, end: ProcessEnd) -> None:
         """Handle the exit of an agent's main process."""
+        self._agent_log.copy()
         if end.run_id >= FIRST_QUERY_ID:
             self._release_run(end.run_id)
             if is_metadata_run(end.run_id):
@@ -277,7 +289,7 @@ class ExecutorDaemon:
         pid = self._groups.get(event.run_id, 0)
         sources = [whole_lines(text, OUTPUT_BYTES) for text in (event.output, event.errors)]
         if not operation.container:
-            sources.append(logged_problems(self._environ.get("HA_LOGFILE", ""), pid))
+            sources.append(logged_problems(self._finder.base.get("HA_LOGFILE", ""), pid))
         command = log_command(operation, pid, self._environ)
         if not command:
             self._handle_result(event, operation, sources)
@@ -318,7 +330,7 @@ class ExecutorDaemon:
     def _logged_reason(self, end: ProcessEnd, operation: Operation, exit_code: int) -> str:
         pid = self._groups.get(end.run_id, 0)
         return logged_reason(
-            self._environ.get("HA_LOGFILE", ""), pid, operation, exit_code, too_late=end.run_id in self._signalled
+            self._finder.base.get("HA_LOGFILE", ""), pid, operation, exit_code, too_late=end.run_id in self._signalled
         )
 
     def _handle_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
@@ -567,6 +579,7 @@ class ExecutorDaemon:
             self._log(Note("critical", "node.unclean", text))
             return
         self._log(Note("critical", "node.reboot", f"Rebooting this node: {reason}", {"watchdog": device}))
+        self._output.flush_before_reset()
         refused = reboot_machine()
         self._log(Note("critical", "node.not_rebooted", f"This node could not be rebooted: {refused}"))
 
@@ -576,10 +589,7 @@ class ExecutorDaemon:
 
     def _log(self, note: Note) -> None:
         self._system_log.send(os.uname().nodename, note)
-        stamp = datetime.now().astimezone().strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
-        line = f"{stamp} {os.uname().nodename} lrmd[{os.getpid()}] {render(note)}\n"
-        with contextlib.suppress(OSError):  # A full disk must not interrupt resource management.
-            os.write(2, line.encode(errors="replace"))
+        self._output.write(log_line(os.uname().nodename, "lrmd", note))
 
 
 def _once_with_deadline(

@@ -13,7 +13,6 @@ import sys
 import traceback
 from collections import deque
 from functools import partial
-from pathlib import Path
 from typing import Any, assert_never
 
 from crmd.daemon.cli_server_process import ToolsProcess
@@ -31,8 +30,9 @@ from heartbeat.systemd_unit import notify
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.log.log_file import LogFile
 from ipc.log.record import Note
-from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
+from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, reopen_output
 from ipc.node_options import action_limit, start_state
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
@@ -258,6 +258,9 @@ class RemoteDaemon:
         self._post(StopAsked())
 
     def _reopen_logs(self) -> None:
+        self._log.reopen(lambda: self._loop.call_soon_threadsafe(self._reopen_children_logs))
+
+    def _reopen_children_logs(self) -> None:
         reopen_output()
         self._executor.reopen_logs()
         self._tools.reopen_logs()
@@ -292,7 +295,8 @@ def run(directories: NodeDirectories, port: int, address: str = "") -> int:
                 exit_codes.TRY_AGAIN, f"another instance is already using the run directory {directories.run}"
             )
         make_directory(directories.log, 0o750)
-        os.close(open_output(directories.log / LOG))
+        file = LogFile(directories.log / LOG)
+        file.check()
     except OSError as error:
         return _refuse(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}")
     try:
@@ -310,15 +314,15 @@ def run(directories: NodeDirectories, port: int, address: str = "") -> int:
             f"{text}: stop pacemaker_remote if it is running, or choose another port with --port",
         )
     with bound:
-        return _run_with_log(directories, directories.log / LOG, bound, context)
+        return _run_with_log(directories, file, bound, context)
 
 
-def _run_with_log(directories: NodeDirectories, file: Path, bound: socket.socket, context: ssl.SSLContext) -> int:
+def _run_with_log(directories: NodeDirectories, file: LogFile, bound: socket.socket, context: ssl.SSLContext) -> int:
     for name in ("WATCHDOG_USEC", "WATCHDOG_PID"):
         os.environ.pop(name, None)  # services must not inherit them
-    os.environ[OUTPUT_VARIABLE] = str(file)
+    os.environ[OUTPUT_VARIABLE] = str(directories.log / LOG)
     reopen_output()
-    log = NoteLog(process=PROCESS)
+    log = NoteLog(out=file, process=PROCESS)
     log.configure(os.uname().nodename, 0)
 
     async def live() -> int:

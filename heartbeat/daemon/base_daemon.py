@@ -65,6 +65,7 @@ from heartbeat.supervision.events import (
 )
 from ipc import entry_points, node_options
 from ipc.files.node_directories import NodeDirectories
+from ipc.log.log_file import LogFile
 from ipc.log.record import Level, Note
 from ipc.log.rotation import reopen_output
 from ipc.system.reboot import reboot_machine
@@ -278,7 +279,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     def _reopen_logs(self) -> None:
         """Reopen the log files of all processes after log rotation."""
-        self._log.reopen()
+        loop = asyncio.get_running_loop()
+        self._log.reopen(lambda: loop.call_soon_threadsafe(self._reopen_children_logs))
+
+    def _reopen_children_logs(self) -> None:
         reopen_output()
         self._children.reopen_logs()
         self._crash_announcer.reopen_log()
@@ -451,7 +455,9 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             return
         self.note(Note("critical", "shell.mistake", f"heartbeat is exiting because of an internal error: {text}"))
         self._log.close()
-        traceback.print_exception(error)
+        errors = LogFile()
+        errors.write("".join(traceback.format_exception(error)).encode(errors="replace"))
+        errors.flush()
         os._exit(INTERNAL_ERROR)
 
     def _handle(self, event: LayerEvent | OwnEvent) -> None:

@@ -16,7 +16,7 @@ from heartbeat.realtime_scheduling import starved_ms
 from heartbeat.supervision.events import ChildAttached, ProcessExited, ProcessStarted, ProcessStarved
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
-from ipc.log.rotation import OUTPUT_VARIABLE, open_output, sighup_blocked
+from ipc.log.rotation import OUTPUT_VARIABLE, child_output, sighup_blocked
 from ipc.supervision import ProcessName
 
 LOCK_POLL_S = 0.1
@@ -157,7 +157,7 @@ class Children:
 
     def _spawn(self, process: str) -> subprocess.Popen[bytes]:
         command, environment = self._command_of(process)
-        output = open_output(self._output)
+        output = child_output(self._output)
         own = {OUTPUT_VARIABLE: str(self._output), **self._directories.environment()}
         try:
             with sighup_blocked():

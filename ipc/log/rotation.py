@@ -1,6 +1,7 @@
 """Redirect the daemons' standard output and standard error to a log file, and reopen it after log rotation.
 
-On SIGHUP, `heartbeat` reopens the file and forwards the signal to its children, which do the same for their workers.
+On SIGHUP, `heartbeat` reopens the file in a thread. Only then does it forward the signal to its children, which do the
+same for their workers. The children therefore never create the file, which could block on a stalled disk.
 Children start with SIGHUP blocked, so that an early signal is deferred instead of killing them.
 """
 
@@ -12,11 +13,23 @@ from pathlib import Path
 
 OUTPUT_VARIABLE = "PACEKEEPER_OUTPUT"
 """The environment variable that names a child's log file."""
+_APPEND = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC | os.O_NOCTTY
 
 
 def open_output(path: Path) -> int:
     """Open a log file for appending and return its descriptor. Raises OSError."""
-    return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC | os.O_NOCTTY, 0o640)
+    try:
+        return os.open(path, _APPEND)  # On a frozen file system, O_CREAT blocks even if the file exists.
+    except FileNotFoundError:
+        return os.open(path, _APPEND | os.O_CREAT, 0o640)
+
+
+def child_output(path: Path) -> int:
+    """Return a new descriptor for a child's output: the existing log file, or else this process's standard error."""
+    try:
+        return os.open(path, _APPEND)
+    except OSError:
+        return os.dup(2)
 
 
 def reopen_output(*, worker: bool = False) -> None:

@@ -2,7 +2,6 @@
 
 import asyncio
 import bz2
-import io
 import threading
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
@@ -17,19 +16,19 @@ from crmd.daemon.cib_validation_thread import ValidationThread
 from crmd.daemon.reconnecting_client import ReconnectingClient
 from crmd.daemon.scheduler_input_files import InputFiles, as_input
 from crmd.log import NoteLog
+from ipc.log.log_file import LogFile
 from ipc.log.record import Note
 
 
-def test_verbose_messages_are_logged_only_in_debug_mode() -> None:
-    out = io.StringIO()
-    log = NoteLog(out=out)
+def test_verbose_messages_are_logged_only_in_debug_mode(tmp_path: Path) -> None:
+    log = NoteLog(out=LogFile(tmp_path / "log"))
     log.note(Note("info", "cib.read", "read"))
     log.configure("n1", 0)
     log.note(Note("notice", "dc.elected", "n1 is DC now", {"view": 3}))
     log.configure("n1", 1)
     log.note(Note("info", "cib.sent", "sent"))
     log.close()
-    lines = out.getvalue().splitlines()
+    lines = (tmp_path / "log").read_text().splitlines()
     assert [line.partition("] ")[2] for line in lines] == [
         "notice: n1 is DC now [dc.elected view=3]",
         "info: sent [cib.sent]",

@@ -6,7 +6,6 @@ import ssl
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from io import StringIO
 from pathlib import Path
 from typing import TypeVar
 
@@ -28,6 +27,7 @@ from crmd.remote_access.proxy_supervisor import RemotePort
 from crmd.remote_access.users import with_certificate, with_password, without_user
 from crmd.wire import decode_reply, encode
 from ipc.files.node_directories import NodeDirectories
+from ipc.log.log_file import LogFile
 from ipc.log.record import Note
 from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmd.test_client_api import Node, node
@@ -50,7 +50,7 @@ class Door:
         self.write(USERS, with_password("", "alice", "secret", b"0" * 16).encode())
         with socket.create_server((HOST, 0)) as free:
             self.port = int(free.getsockname()[1])
-        self.log = StringIO()
+        self.log = self.node.directories.config.parent / "gate.log"
         self.environment = monkeypatch
         self.say(CIB_server=HOST, CIB_port=str(self.port), CIB_ca_file=str(self.directory / CA))
         self.say(CIB_user="alice", CIB_passwd="secret")
@@ -81,7 +81,7 @@ class Door:
 
         async def all_of_it() -> T:
             self.loop = asyncio.get_running_loop()
-            notes = NoteLog("info", self.log)
+            notes = NoteLog("info", LogFile(self.log))
             gate = asyncio.create_task(RemoteListener(self.node.directories, (HOST, self.port), notes).run())
             try:
                 async with await self.node.api.listen(self.node.directories.crmd_socket):
@@ -156,7 +156,7 @@ def test_failed_login_does_not_reveal_the_cause(door: Door, said: dict[str, str]
         assert caught.value.rc == 4
 
     door.run(body)
-    assert "was refused" in door.log.getvalue()
+    assert "was refused" in door.log.read_text()
 
 
 def test_stalled_remote_watcher_delays_no_other_client(door: Door) -> None:
@@ -258,7 +258,7 @@ def test_unauthenticated_input_is_limited(door: Door) -> None:
             assert client.query() == b"<cib/>"
 
     door.run(body)
-    assert "at most 4096 bytes are accepted" in door.log.getvalue()
+    assert "at most 4096 bytes are accepted" in door.log.read_text()
 
 
 def test_failed_logins_throttle_the_address(door: Door) -> None:
@@ -325,7 +325,7 @@ def test_insecure_file_permissions_keep_the_port_closed_until_fixed(door: Door) 
     (door.directory / USERS).chmod(0o644)
 
     async def a_moment() -> None:
-        notes = NoteLog("info", door.log)
+        notes = NoteLog("info", LogFile(door.log))
         gate = asyncio.create_task(RemoteListener(door.node.directories, (HOST, door.port), notes).run())
         await asyncio.sleep(0.1)
         with pytest.raises(ConnectionRefusedError):
@@ -337,7 +337,7 @@ def test_insecure_file_permissions_keep_the_port_closed_until_fixed(door: Door) 
         notes.close()
 
     asyncio.run(a_moment())
-    assert "chmod 600" in door.log.getvalue()
+    assert "chmod 600" in door.log.read_text()
 
 
 def revoke(door: Door, *certificates: bytes) -> str:
