@@ -109,9 +109,9 @@ class Persisted(msgspec.Struct, frozen=True, tag=True):
 
 
 class PersistFailed(msgspec.Struct, frozen=True, tag=True):
-    """Event: the daemon's state file could not be written.
+    """Event: the daemon's state file could not be written, or the write is overdue.
 
-    The node must stop, because it cannot safely vote on new memberships without saving its votes.
+    The write may still take effect. Until it is confirmed, the node votes only for view numbers that it has reserved.
     """
 
     token: int

@@ -47,8 +47,12 @@ from heartbeat.views.durable_state import DurableStateTracker
 from ipc.log.record import Note
 from ipc.supervision import ViewState
 from ipc.time_units import Milliseconds
+from ipc.timers import SetTimer
 
 EngineEffect = TypeVar("EngineEffect")
+
+STATE_RETRY_TIMER = "node.state_retry"
+STATE_RETRY_MS = 2000
 
 
 class Lifecycle(Enum):
@@ -93,6 +97,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._peer_states: dict[Member, PeerState] = {}
         self._peers_changed = False
         self._dc = ""
+        self._has_written = False
 
     # methods that each cluster stack implements
 
@@ -222,6 +227,27 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @abstractmethod
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         """Return the stack-specific status lines as (name, state) pairs."""
+
+    # the state file
+
+    def _state_written(self, token: int) -> list[Note]:
+        was_failing, self._has_written = self._promises.is_failing, True
+        self._promises.persisted(token)
+        if was_failing and not self._promises.is_failing:
+            return [Note("notice", "node.disk_works", "The node's state file can be written again")]
+        return []
+
+    def _state_not_written(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Retry a failed write, or exit if the node is only starting. See docs/design/disks.md for why this is safe."""
+        if not self._has_written:
+            return self._end(1, f"cannot write the node's state file: {reason}")
+        text = (
+            f"Cannot write the node's state file: {reason}. This node keeps running, but may be unable to form a "
+            "membership with a restarted node. Repair the disk, or stop the cluster on this node"
+        )
+        notes = [] if self._promises.is_failing else [Note("error", "node.disk_failed", text)]
+        self._promises.failed()
+        return [*notes, SetTimer(STATE_RETRY_TIMER, Milliseconds(now + STATE_RETRY_MS))]
 
     # incarnations
 

@@ -41,7 +41,7 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
 )
-from heartbeat.messaging_layer import Lifecycle, MessagingLayer
+from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
 from heartbeat.protocol_timeouts import FEW_PEERS, Timing
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
@@ -211,7 +211,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case Persisted(token):
                 return self._persisted(token, now)
             case PersistFailed(reason=reason):
-                return self._end(1, f"cannot write the node's state file: {reason}")
+                return [
+                    *self._state_not_written(reason, now),
+                    *self._quorum_state.set_voters(self._promises.voters, now),
+                ]
             case Reconfigured():
                 return self._reconfigured(event, now)
             case Paused(duration_ms):
@@ -226,6 +229,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _timer(self, name: str, now: Milliseconds) -> list[Effect]:
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
+        if name == STATE_RETRY_TIMER:
+            return [*self._promises.retry()]
         if name.startswith(DRAIN_TIMERS):
             return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
         if self._lifecycle is Lifecycle.BEGINNING:
@@ -250,9 +255,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     # incarnations
 
     def _persisted(self, token: int, now: Milliseconds) -> list[Effect]:
-        self._promises.persisted(token)
-        synced = self._promises.synced
-        effects = [*self._quorum_state.set_voters(synced.nodes, now), *self._persist_contested()]
+        notes = self._state_written(token)
+        effects = [*notes, *self._quorum_state.set_voters(self._promises.voters, now), *self._persist_contested()]
         if self._lifecycle is not Lifecycle.BEGINNING:
             return [*effects, *self._membership_effects(self._membership.on_persisted(now), now)]
         return [*effects, *self._activate_if_ready(now)]

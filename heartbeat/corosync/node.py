@@ -55,7 +55,7 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
 )
-from heartbeat.messaging_layer import Lifecycle, MessagingLayer
+from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import LastWord
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, StreamBroken
@@ -239,10 +239,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case Booted():
                 return self._boot(event, now)
             case Persisted(token):
-                self._promises.persisted(token)
-                return self._activate_if_ready(now) if self._lifecycle is Lifecycle.BEGINNING else []
+                notes = self._state_written(token)
+                return [*notes, *(self._activate_if_ready(now) if self._lifecycle is Lifecycle.BEGINNING else ())]
             case PersistFailed(reason=reason):
-                return self._end(1, f"cannot write the node's state file: {reason}")
+                return self._state_not_written(reason, now)
             case CorosyncEnded(reason):
                 return self._end(0 if self._lifecycle is Lifecycle.LEAVING else 1, f"Corosync has exited: {reason}")
             case RingSettings():
@@ -261,6 +261,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _timer(self, name: str, now: Milliseconds) -> list[CorosyncEffect]:
         if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
+        if name == STATE_RETRY_TIMER:
+            return [*self._promises.retry()]
         if name.startswith(DRAIN_TIMERS):
             return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
         if name.startswith((DELIVERY_TIMERS, "session.")):

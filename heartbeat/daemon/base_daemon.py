@@ -13,7 +13,6 @@ import traceback
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
 
@@ -31,7 +30,7 @@ from heartbeat.daemon.key_ring import KeyRing
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.reload import PreparedReload
 from heartbeat.daemon.reload_safety_check import OVERRIDE, ask_member_keys, counts_votes_by_ha_cf, key_risks, vote_risks
-from heartbeat.daemon.state_file import write_state
+from heartbeat.daemon.state_writer import StateWriter
 from heartbeat.daemon.watchdog_feeder import WatchdogFeeder
 from heartbeat.events import (
     Booted,
@@ -39,8 +38,6 @@ from heartbeat.events import (
     LayerEvent,
     Paused,
     Persist,
-    Persisted,
-    PersistFailed,
     PromiseReset,
     RebootNode,
 )
@@ -139,7 +136,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._gives_way = False
         """Whether the node is stopping because its peers use the other cluster stack."""
         self._priority = config.rtprio or PRIORITY_DEFAULT if config.realtime else None
-        self._disk = ThreadPoolExecutor(1, thread_name_prefix="disk")
+        self._disk = StateWriter(place.directories.state, self.queue_event)
         self._children = Children(place.directories, command_of, log.children, self.queue_event, log.note)
         self._crash_announcer = CrashAnnouncerProcess(place.directories, self._priority, log, speaker)
         self._crash_plan_due_at = 0
@@ -361,7 +358,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._timers.clear()
         self._watchdog.close()
         self._streams.close()
-        self._disk.shutdown(wait=True)
+        self._disk.close()
         self._place.directories.heartbeat_socket.unlink(missing_ok=True)
 
     # events
@@ -510,7 +507,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             case CancelTimer(name):
                 self._cancel_timer(name)
             case Persist():
-                self._persist(effect)
+                self._disk.write(effect)
             case StartProcess(process):
                 self._children.start(process)
             case KillProcess(pid=pid):
@@ -546,20 +543,6 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         if name.startswith(SUPERVISOR_TIMERS):
             self._queue.extend(self._children.starvation())
         self.queue_event(TimerFired(name))
-
-    def _persist(self, effect: Persist) -> None:
-        loop = asyncio.get_running_loop()
-
-        def write() -> None:
-            event: LayerEvent
-            try:
-                write_state(self._place.directories.state, effect.state)
-                event = Persisted(effect.token)
-            except OSError as error:
-                event = PersistFailed(effect.token, f"{self._place.directories.state}: {error.strerror}")
-            loop.call_soon_threadsafe(self.queue_event, event)
-
-        self._disk.submit(write)
 
     def _reboot(self, reason: str) -> None:
         """Reboot the machine.

@@ -75,7 +75,7 @@ def write_state(directory: Path, state: DurableState) -> None:
     _overwrite(spare, data)
     if not _exchange(spare, path):
         spare.replace(path)
-    _sync_directory(directory)
+    sync_directory(directory)
     if not spare.exists():
         with contextlib.suppress(OSError):  # reserve disk space for the next write
             _overwrite(spare, data)
@@ -98,7 +98,8 @@ def _exchange(first: Path, second: Path) -> bool:
     return bool(libc.renameat2(_AT_FDCWD, bytes(first), _AT_FDCWD, bytes(second), _RENAME_EXCHANGE) == 0)
 
 
-def _sync_directory(directory: Path) -> None:
+def sync_directory(directory: Path) -> None:
+    """Make the names in a directory durable. Raises OSError."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)

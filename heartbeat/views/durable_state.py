@@ -21,6 +21,8 @@ class DurableStateTracker:
         self._asked = saved
         self._synced = saved
         self._token = 0
+        self._failed: DurableState | None = None
+        """The newest state whose write failed, until the disk has caught up."""
         self._waiting: dict[int, DurableState] = {}
 
     @property
@@ -32,6 +34,19 @@ class DurableStateTracker:
     def asked(self) -> DurableState:
         """The state that will be on disk once all pending writes complete."""
         return self._asked
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether a write has failed and the disk has not caught up since."""
+        return self._failed is not None
+
+    @property
+    def voters(self) -> tuple[str, ...]:
+        """The committed voter list that applies, or an empty tuple.
+
+        A list that could not be saved applies too, because an outdated list could give a minority quorum.
+        """
+        return (self._failed or self._synced).nodes
 
     def allocate_generation(self) -> Persist:
         """Return a request to save the next generation number, which identifies a new run of this node, in the state
@@ -82,6 +97,16 @@ class DurableStateTracker:
             return
         self._waiting = {later: waiting for later, waiting in self._waiting.items() if later > token}
         self._synced = state
+        if not self._waiting:
+            self._failed = None
+
+    def failed(self) -> None:
+        """Record that a write has failed or is overdue."""
+        self._failed = self._asked if self._waiting else None
+
+    def retry(self) -> list[Persist]:
+        """Return the newest request again, unless it has completed."""
+        return [Persist(self._token, self._asked)] if self._waiting else []
 
     def _save(self, state: DurableState) -> Persist:
         assert state.generation >= self._asked.generation, "the generation never decreases"

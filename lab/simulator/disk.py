@@ -36,6 +36,8 @@ class Disk:
     """cib.xml and its sidecar, as synced."""
     full: bool = False
     """Whether the controller's writes fail."""
+    state_file_fails: bool = False
+    """Whether the heartbeat daemon's writes fail. Together with `full`, this is a read-only disk."""
     slow: bool = False
     """Whether every fsync is slow."""
     hangs_until: int = 0

@@ -9,6 +9,7 @@ from heartbeat.events import (
     LayerEffect,
     Persist,
     Persisted,
+    PersistFailed,
     PromiseReset,
     RebootNode,
 )
@@ -118,6 +119,9 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
         self._fsync_until = max(self._fsync_until, self.world.now + delay, self.machine.disk.hangs_until)
 
         def synced() -> None:
+            if self.machine.disk.state_file_fails:
+                self.dispatch(PersistFailed(effect.token, "Read-only file system"))
+                return
             self.machine.disk.heartbeat = effect.state
             self.dispatch(Persisted(effect.token))
 

@@ -366,6 +366,16 @@ def test_node_list_is_saved_at_the_first_majority_and_overrides_ha_cf() -> None:
     assert any("Nodes in ha.cf that have no vote yet: c." in note.text for note in notes)
 
 
+def test_changed_node_list_applies_if_it_cannot_be_saved() -> None:
+    bench = Bench()
+    (earlier,) = of(Persist, bench.in_view())
+    (persist,) = of(Persist, bench.give(ControllerSaid(NodeList(("a", "b", "c", "d")))))
+    bench.give(PersistFailed(persist.token, "the disk is not responding"))
+    assert not bench.node.quorum.quorate
+    bench.give(Persisted(earlier.token))
+    assert not bench.node.quorum.quorate
+
+
 def test_changed_node_list_applies_once_persisted() -> None:
     bench = Bench()
     bench.sync(bench.in_view())
