@@ -12,6 +12,8 @@ ProcessName = Literal["crmd", "lrmd"]
 
 STOP_ALL_OPTION = "--stop-all"
 """Makes lrmd run without a supervisor, stop all resources that an earlier lrmd recorded, and exit."""
+OUTDATED_STATE = "life.outdated"
+"""The file in the executor's run directory that exists while its other files lack some of its state."""
 SELF_STOP_FINISHED = "finished"
 """A file in lrmd's run directory. It exists if the last lrmd exited after running all the stops that it had to run."""
 

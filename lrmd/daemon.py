@@ -165,10 +165,12 @@ class ExecutorDaemon:
             server.close()
             self._kill_unrecorded()
             self._processes.close()
+            self._run.catch_up()
             self._agent_log.flush()
             self._output.flush()
 
     def _tick(self) -> None:
+        self._run.catch_up()
         self._agent_log.copy()
         asyncio.get_running_loop().call_later(TICK_S, self._tick)
 
@@ -498,6 +500,7 @@ class ExecutorDaemon:
             raise AgentNotFound(operation.agent, "the agent has no reload action", OcfExit.UNIMPLEMENTED)
 
     def _prepare(self, operation: Operation) -> Launch | ImmediateResult:
+        self._agent_log.set_enabled(not self._run.is_outdated)
         return self._containers.launch(operation) if operation.container else self._finder.prepare(operation)
 
     def _fetch_metadata(self, operation: Operation) -> None:

@@ -2,30 +2,36 @@
 
 The files are in `lrmd/` under the run directory, and are replaced atomically by renaming. The file `life` identifies
 the boot and PID namespace. If either has changed, the files are discarded, because their processes are gone and their
-pids are meaningless. For the same reason, nothing is fsynced. A readable copy of the start order is kept in the state
-directory for administrators.
+pids are meaningless. For the same reason, nothing is fsynced.
+
+If a write fails or stalls, the executor continues from memory and retries it. Meanwhile `life` is renamed,
+which needs no free space. An executor that finds it renamed has all resources probed again.
 """
 
 import contextlib
 import os
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 from urllib.parse import quote
 
 import msgspec
 
+from ipc.files.directory_writer import DirectoryWriter
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note
-from ipc.supervision import SELF_STOP_FINISHED
+from ipc.supervision import OUTDATED_STATE, SELF_STOP_FINISHED
 from ipc.time_units import Milliseconds
 from ipc.transport.safe_decoding import from_msgpack
 from lrmd.events import NoteOperation, Recovered, SavedHead, SavedResource, UnfinishedOperation
 from lrmd.messages import Operation
 
 T = TypeVar("T")
+
+_LIFE = "life"
 
 
 class InFlightRecord(msgspec.Struct, frozen=True):
@@ -55,18 +61,22 @@ class RunDirectory:
 
     def __init__(self, directories: NodeDirectories, on_problem: Callable[[Note], None]) -> None:
         self._root = directories.run / "lrmd"
-        self._state = directories.state / "lrmd"
+        self._writer = DirectoryWriter(directories.run)
+        self._unsaved: dict[str, bytes | None] = {}
+        """The content that each outdated file should have, or None if it should not exist."""
+        self._last_attempt = ""
+        self.is_outdated = False
+        """Whether the files lack some of the executor's state."""
         self._on_problem = on_problem
         self._notes: dict[int, InFlightRecord] = {}
 
     def load(self) -> tuple[Recovered, dict[int, int]]:
         """Return the previous executor's state, and the pids of its surviving agents by run id."""
         make_directory(self._root, 0o700)
-        make_directory(self._state, 0o700)
-        incarnation = self._root / "life"
-        if _read_text(incarnation) != boot_identity():
+        self.is_outdated = _read_text(self._root / OUTDATED_STATE) == boot_identity()
+        if not self.is_outdated and _read_text(self._root / _LIFE) != boot_identity():
             self._wipe()
-            self._replace(incarnation, boot_identity().encode())
+            self._replace(self._root / _LIFE, boot_identity().encode())
         with contextlib.suppress(OSError):
             (self._root / SELF_STOP_FINISHED).unlink()
         records = self._read_all("resource-", SavedResource)
@@ -74,6 +84,12 @@ class RunDirectory:
         self._notes = {note.run_id: note for note in notes}
         leftovers = [_leftover(note) for note in sorted(notes, key=lambda note: note.run_id)]
         order = self._read(self._root / "order", tuple[str, ...])
+        if self.is_outdated:
+            records = [_as_unknown(record) for record in records]
+            order = tuple(dict.fromkeys((*(order or ()), *(record.resource for record in records))))
+            for record in records:
+                self.save_resource(record)
+            self.save_order(order)
         recovered = Recovered(
             head=self._read(self._root / "head", SavedHead),
             resources=tuple(records),
@@ -82,6 +98,22 @@ class RunDirectory:
             at=int(time.time()),
         )
         return recovered, {each.run_id: each.pid for each in leftovers if each.alive}
+
+    def catch_up(self) -> None:
+        """Retry the writes that failed. Call this periodically."""
+        if not self.is_outdated:
+            return
+        for path, content in list(self._unsaved.items()):
+            if self._writer.is_stalled:
+                return
+            with contextlib.suppress(OSError):
+                self._write(path, content)
+                del self._unsaved[path]
+        if not self._unsaved and self._rename(OUTDATED_STATE, _LIFE):
+            self.is_outdated = False
+            self._on_problem(Note("notice", "run-directory.works", f"{self._root} can be written again"))
+        else:
+            self._rename(_LIFE, OUTDATED_STATE)
 
     def mark_finished(self) -> None:
         """Record that this executor has finished its emergency stop of all resources, and so need not be restarted."""
@@ -93,7 +125,7 @@ class RunDirectory:
 
     def drop_resource(self, resource: str) -> None:
         """Delete one resource's state file."""
-        self._resource_path(resource).unlink(missing_ok=True)
+        self._replace(self._resource_path(resource), None)
 
     def load_values(self) -> list[SecretValues]:
         """Return the saved secret values of all active resources."""
@@ -105,7 +137,7 @@ class RunDirectory:
 
     def drop_values(self, resource: str) -> None:
         """Delete the saved secret values of one resource."""
-        self._values_path(resource).unlink(missing_ok=True)
+        self._replace(self._values_path(resource), None)
 
     def save_head(self, head: SavedHead) -> None:
         """Save the executor's global state."""
@@ -114,7 +146,6 @@ class RunDirectory:
     def save_order(self, order: tuple[str, ...]) -> None:
         """Save the list of active resources in start order."""
         self._replace(self._root / "order", msgspec.msgpack.encode(order))
-        self._replace(self._state / "start-order", "".join(f"{name}\n" for name in order).encode())
 
     def record_operation(self, effect: NoteOperation) -> None:
         """Record on disk that an operation is starting, so that a restarted executor can recover it.
@@ -137,8 +168,7 @@ class RunDirectory:
     def clear_operation(self, run_id: int) -> None:
         """Delete the record of a finished operation."""
         self._notes.pop(run_id, None)
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._note_path(run_id))
+        self._replace(self._note_path(run_id), None)
 
     def is_leader_alive(self, run_id: int, pid: int) -> bool:
         """Return whether the agent process recorded for `run_id` is still running, and `pid` has not been reused by
@@ -160,27 +190,36 @@ class RunDirectory:
     def _values_path(self, resource: str) -> Path:
         return self._root / f"values-{quote(resource, safe='')}"
 
-    def _replace(self, path: Path | str, content: bytes) -> None:
-        """Replace a file atomically, and log any error.
-
-        The path is a plain string, because this function is called very often and `Path` objects would double its cost.
-        """
-        directory, _, name = os.fspath(path).rpartition("/")
-        temporary = f"{directory}/.{name}.new"
+    def _replace(self, path: Path | str, content: bytes | None) -> None:
+        """Replace a file, or delete it if `content` is None. After an error, leave the change to `catch_up`."""
+        path = os.fspath(path)
+        if self.is_outdated:
+            self._unsaved[path] = content
+            if content is None and path != self._last_attempt and not os.path.lexists(path):
+                del self._unsaved[path]
+            return
         try:
-            descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-            try:
-                while content:  # On a nearly full file system, a write stores only a part and raises no error.
-                    content = content[os.write(descriptor, content) :]
-            finally:
-                os.close(descriptor)
-            os.replace(temporary, path)
+            self._write(path, content)
         except OSError as error:
+            self._unsaved[path], self.is_outdated = content, True
+            self._rename(_LIFE, OUTDATED_STATE)
             text = (
-                f"{path} cannot be written: {error.strerror}. If the executor restarts, its resource state "
-                "will be outdated"
+                f"{path} cannot be written: {error.strerror}. The executor holds its resource state only in memory "
+                "until the file system is repaired"
             )
-            self._on_problem(Note("critical", "run-directory.write", text, {"path": str(path)}))
+            self._on_problem(Note("critical", "run-directory.write", text, {"path": path}))
+
+    def _write(self, path: str, content: bytes | None) -> None:
+        self._last_attempt = path
+        self._writer.write(path, partial(_replace_file, path, content))
+
+    def _rename(self, old: str, new: str) -> bool:
+        """Rename a file, and return whether its old name is gone."""
+        try:
+            self._writer.write(_LIFE, partial(os.rename, self._root / old, self._root / new))
+        except OSError as error:
+            return isinstance(error, FileNotFoundError)
+        return True
 
     def _read_all(self, prefix: str, kind: type[T]) -> list[T]:
         paths = sorted(path for path in self._root.iterdir() if path.name.startswith(prefix))
@@ -204,6 +243,30 @@ class RunDirectory:
         for path in list(self._root.iterdir()):
             if path.is_file():
                 path.unlink()
+
+
+def _replace_file(path: str, content: bytes | None) -> None:
+    """Replace a file atomically, or delete it. `Path` objects would double the cost of this frequent call."""
+    if content is None:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(path)
+        return
+    directory, _, name = path.rpartition("/")
+    temporary = f"{directory}/.{name}.new"
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+    try:
+        while content:  # On a nearly full file system, a write stores only a part and raises no error.
+            content = content[os.write(descriptor, content) :]
+    except OSError:
+        os.unlink(temporary)
+        raise
+    finally:
+        os.close(descriptor)
+    os.replace(temporary, path)
+
+
+def _as_unknown(record: SavedResource) -> SavedResource:
+    return msgspec.structs.replace(record, unknown=True, history=(), unacknowledged=(), recurring=(), pending=())
 
 
 def process_start_time(pid: int) -> int | None:

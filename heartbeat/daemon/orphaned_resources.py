@@ -13,7 +13,7 @@ from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.module_command import module_command
-from ipc.supervision import SELF_STOP_FINISHED, STOP_ALL_OPTION
+from ipc.supervision import OUTDATED_STATE, SELF_STOP_FINISHED, STOP_ALL_OPTION
 
 POLL_MS = 50
 
@@ -52,8 +52,10 @@ class OrphanedResources:
     def _any_active(self) -> bool:
         """Return whether the executor's list of started resources has any entries.
 
-        If the list cannot be read, assume that resources are active.
+        If the list cannot be read or is outdated, assume that resources are active.
         """
+        if (self._directories.run / "lrmd" / OUTDATED_STATE).exists():
+            return True
         try:
             content = (self._directories.run / "lrmd" / "order").read_bytes()
             return bool(msgspec.msgpack.decode(content, type=tuple[str, ...]))

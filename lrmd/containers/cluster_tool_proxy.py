@@ -11,10 +11,12 @@ import os
 import re
 import shlex
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 from ipc import exit_codes
+from ipc.files.directory_writer import DirectoryWriter
 from lrmd.containers.shared_tool_directory import ASK, CALLS, TOOLS, VARIABLES
 
 MAX_RUNNING = 8
@@ -73,18 +75,24 @@ def as_script(answer: ToolAnswer) -> bytes:
 class ToolCalls:
     """Runs cluster command-line tools on behalf of one container, from construction until `close`."""
 
-    def __init__(self, directory: Path, run: Callable[[ToolRequest], Awaitable[ToolAnswer]]) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        run: Callable[[ToolRequest], Awaitable[ToolAnswer]],
+        writer: DirectoryWriter | None = None,
+    ) -> None:
         """Start listening for a container's requests to run cluster tools.
 
         They arrive on a named pipe in `directory`. Raise `OSError` on failure.
         """
         self._calls = directory / CALLS
         self._run = run
+        self._writer = writer or DirectoryWriter(directory)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._turns = asyncio.Semaphore(MAX_RUNNING)
         self._loop = asyncio.get_running_loop()
         for left in self._calls.iterdir():
-            left.unlink()
+            self._remove(left)
         self._ask = os.open(directory / ASK, os.O_RDWR | os.O_NONBLOCK)
         self._loop.add_reader(self._ask, self._asked)
 
@@ -127,14 +135,22 @@ class ToolCalls:
 
     def _pipe(self, stack: contextlib.ExitStack, name: str, flags: int) -> int:
         """Create and open a named pipe. It gets its final name only after its owner is set."""
-        new, owner = self._calls / "new", os.fstat(self._ask)
-        new.unlink(missing_ok=True)
-        os.mkfifo(new, 0o600)
-        os.chown(new, owner.st_uid, owner.st_gid)
+        new, path, owner = self._calls / "new", self._calls / name, os.fstat(self._ask)
+
+        def create() -> None:
+            new.unlink(missing_ok=True)
+            os.mkfifo(new, 0o600)
+            os.chown(new, owner.st_uid, owner.st_gid)
+
+        self._writer.write(new, create)
         descriptor = os.open(new, flags | os.O_NONBLOCK)
         stack.callback(os.close, descriptor)
-        stack.callback(new.rename(self._calls / name).unlink, missing_ok=True)
+        stack.callback(self._remove, path)
+        self._writer.write(path, partial(new.rename, path))
         return descriptor
+
+    def _remove(self, path: Path) -> None:
+        self._writer.write(path, partial(path.unlink, missing_ok=True))
 
     async def _read(self, descriptor: int) -> bytes:
         data = b""

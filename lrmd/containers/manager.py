@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE, mount_options
+from ipc.files.directory_writer import DirectoryWriter
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from lrmd.agent_environment import DEFAULT_OCF_ROOT, ocf_environment
@@ -61,6 +62,7 @@ class HostedContainers:
         `base` is the environment common to all agents. `died` is called when a container's init process exits.
         """
         self._root = directories.state / "bundles"
+        self._writer = DirectoryWriter(directories.state)
         self._notes = directories.run / "bundles"
         self._base = base
         self._processes = processes
@@ -109,7 +111,8 @@ class HostedContainers:
             raise AgentNotFound(agent, "only agents of the class ocf can run in a bundle")
         resource, node = inner_name(operation.resource)
         if node and container in self._calls and self._node(container) != node:
-            (self._root / container / shared_tool_directory.NODE).write_text(node)
+            file = self._root / container / shared_tool_directory.NODE
+            self._writer.write(file, partial(file.write_text, node))
             self._nodes[container] = node
         identity = self._watched[container].identity if self.watch(container) else _UNKNOWN
         words = (f"{self._root}/{container}", f"{self._notes}/{container}", identity, f"{agent.provider}/{agent.type}")
@@ -147,7 +150,8 @@ class HostedContainers:
             self._unwatch(container)
             self._calls.pop(container).close()
             self._nodes.pop(container, None)
-            shared_tool_directory.remove(self._root / container)
+            with contextlib.suppress(OSError):
+                self._writer.write(container, partial(shared_tool_directory.remove, self._root / container))
         self._active = [name for name in self._calls if name in active]
 
     def tool_ended(self, end: ProcessEnd) -> None:
@@ -166,9 +170,9 @@ class HostedContainers:
             waiting.set_result(answer)
 
     def _open(self, container: str) -> None:
-        shared_tool_directory.provide(self._root / container)
+        self._writer.write(container, partial(shared_tool_directory.provide, self._root / container))
         if container not in self._calls:
-            self._calls[container] = ToolCalls(self._root / container, partial(self._run_tool, container))
+            self._calls[container] = ToolCalls(self._root / container, partial(self._run_tool, container), self._writer)
 
     def _node(self, container: str) -> str:
         """Return the name of the bundle node that a container provides.

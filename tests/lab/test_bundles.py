@@ -152,7 +152,7 @@ def test_agent_inherits_container_confinement_and_can_use_cluster_tools(make_clu
     node.run(["crm", "--wait", "resource", "stop", "b"])
     assert identity(host) == ""
     assert host.run(["find", "/var/lib/pacekeeper/bundles", "-mindepth", "1"]).stdout == ""
-    assert "@" not in host.run(["cat", "/var/lib/pacekeeper/lrmd/start-order"]).stdout
+    assert b"@" not in (host.directories().run / "lrmd/order").read_bytes()
 
 
 @pytest.mark.long(seconds=25, watches=WATCHES)

@@ -7,6 +7,7 @@ from collections.abc import Coroutine
 from contextlib import suppress
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from ipc.supervision import Attach, ExecutorState, StopEverything
@@ -366,12 +367,12 @@ def test_without_supervisor_and_controller_everything_is_stopped_and_the_lock_is
             for name in ("a", "b", "c"):
                 node.order(test_type("Log"), "start", resource=name)
                 await node.expect(Finished)
-            assert (tmp_path / "state/lrmd/start-order").read_text(encoding="utf-8") == "a\nb\nc\n"
+            assert msgspec.msgpack.decode((tmp_path / "run/lrmd/order").read_bytes()) == ["a", "b", "c"]
             node.detach()
             await node.supervisor_dies()
             assert await node.exit_code() == 0
             assert log.read_text(encoding="utf-8").split("\n")[3:6] == ["c stop", "b stop", "a stop"]
-            assert (tmp_path / "state/lrmd/start-order").read_text(encoding="utf-8") == ""
+            assert msgspec.msgpack.decode((tmp_path / "run/lrmd/order").read_bytes()) == []
 
     run(body())
 
