@@ -21,6 +21,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable, Iterable
+from functools import partial
 
 import msgspec
 
@@ -31,6 +32,7 @@ from heartbeat.network.interfaces import SocketAddress, socket_address
 from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
 from heartbeat.realtime_scheduling import become_realtime, boot_clock
+from ipc.files.directory_writer import DirectoryWriter
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.log_file import LogFile, log_line
 from ipc.log.record import Level, Note
@@ -46,10 +48,12 @@ def main(arguments: list[str], voice: Transport | None = None) -> None:
     """Wait for the heartbeat daemon to exit. If it crashed, notify the other nodes."""
     follow_rotation()
     directories = NodeDirectories.from_environment()
+    writer = DirectoryWriter(directories.run)
 
     def save(plan: CrashAnnouncementPlan) -> None:
         try:
-            save_plan(directories.run, SavedPlan(plan, dict(os.environb), on_corosync=voice is not None))
+            saved = SavedPlan(plan, dict(os.environb), on_corosync=voice is not None)
+            writer.write("plan", partial(save_plan, directories.run, saved))
         except OSError as error:
             text = (
                 f"Cannot write to {directories.run}: {error.strerror}. `heartbeat after-exit` will be unable "

@@ -8,7 +8,7 @@ from pathlib import Path
 def is_locked(path: Path) -> bool:
     """Return whether a process holds the flock on `path`, without keeping the lock."""
     try:
-        descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
+        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
         return False
     try:
@@ -25,7 +25,8 @@ def take_lock(path: Path) -> int | None:
 
     The lock is released when the descriptor and all its duplicates are closed.
     """
-    descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    create = 0 if path.exists() else os.O_CREAT  # O_CREAT would block on a stalled file system.
+    descriptor = os.open(path, os.O_RDONLY | create | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

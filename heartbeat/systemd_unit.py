@@ -126,10 +126,11 @@ def extend_timeout(seconds: float) -> None:
     notify(os.environ.get("NOTIFY_SOCKET", ""), f"EXTEND_TIMEOUT_USEC={round(seconds * 1e6)}")
 
 
-def notify(address: str, text: str) -> None:
-    """Send an sd_notify(3) message, unless `address` is empty."""
+def notify(address: str, text: str, *, wait: bool = True) -> None:
+    """Send an sd_notify(3) message, unless `address` is empty. Without `wait`, drop it if systemd is stuck."""
     if address:
         with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
+            sock.settimeout(None if wait else 0)
             sock.connect("\0" + address[1:] if address.startswith("@") else address)
             sock.send(text.encode())
 

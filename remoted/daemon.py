@@ -12,6 +12,7 @@ import ssl
 import sys
 import traceback
 from collections import deque
+from contextlib import suppress
 from functools import partial
 from typing import Any, assert_never
 
@@ -120,7 +121,8 @@ class RemoteDaemon:
             return executor.result()
         finally:
             server.close()
-            self._directories.crmd_socket.unlink(missing_ok=True)
+            with suppress(OSError):
+                self._directories.crmd_socket.unlink()
             executor.cancel()
             for task in others:
                 task.cancel()
@@ -161,7 +163,7 @@ class RemoteDaemon:
                 self._owner = link
                 self._log.configure(node, 0)
                 self._relay.owner_changed(self._links[link].send if link in self._links else None)
-                notify(self._systemd, f"STATUS={self._status}")
+                notify(self._systemd, f"STATUS={self._status}", wait=False)
             case LeaseChanged(lease):
                 self._lease_changed(lease)
             case EmptyExecutor():
@@ -196,7 +198,7 @@ class RemoteDaemon:
         self._executor.stop_at(lease.backstop_at)
         # 0 turns the watchdog off. Killing the daemon stops all resources, which only an expired lease justifies.
         watchdog_ms = max(BACKSTOP_MS, lease.backstop_at - boottime_ms()) if lease.is_held else 0
-        notify(self._systemd, f"WATCHDOG_USEC={watchdog_ms * 1000}\nWATCHDOG=1")
+        notify(self._systemd, f"WATCHDOG_USEC={watchdog_ms * 1000}\nWATCHDOG=1", wait=not lease.is_held)
 
     @property
     def _status(self) -> str:

@@ -13,6 +13,7 @@ import traceback
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
 
@@ -359,7 +360,8 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._watchdog.close()
         self._streams.close()
         self._disk.close()
-        self._place.directories.heartbeat_socket.unlink(missing_ok=True)
+        with suppress(OSError):
+            self._place.directories.heartbeat_socket.unlink()
 
     # events
 

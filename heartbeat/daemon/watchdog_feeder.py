@@ -7,6 +7,7 @@ resources, so a restarted daemon must not feed the watchdog. A file in the run d
 import asyncio
 import os
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,11 +17,13 @@ from heartbeat.file_changes import WatchdogNow
 from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.protocol_timeouts import FEED_MS_MAX, feed_interval_ms
 from heartbeat.realtime_scheduling import boot_clock
+from ipc.files.directory_writer import DirectoryWriter
 from ipc.log.record import Note
 from ipc.system.reboot import WATCHDOG_VARIABLE
 
 _FILE = "resets-itself"
 _BOOT = Path("/proc/sys/kernel/random/boot_id")
+_WRITE_S = 0.1
 FAILED = 0
 """Recorded in place of a timeout if the watchdog failed to reset the machine. It is then no longer used for fencing."""
 
@@ -35,6 +38,7 @@ class WatchdogFeeder:
         self._watchdog: Watchdog | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._unfed = False
+        self._writer = DirectoryWriter(run, _WRITE_S)
         self.resets_after_ms = 0
         """The timeout after which the watchdog is certain to reset the machine, or 0."""
 
@@ -89,10 +93,21 @@ class WatchdogFeeder:
 
         A restarted daemon reads this record.
         """
-        if given:
-            save_reset_promise(self._run, self.resets_after_ms)
-        else:
-            clear_reset_promise(self._run)
+        self._record(self.resets_after_ms if given else None)
+
+    def _record(self, timeout_ms: int | None) -> None:
+        """Save or clear the promised timeout. A bad run directory must not interrupt heartbeats or the feeding."""
+        try:
+            if timeout_ms is None:
+                self._writer.write(_FILE, partial(clear_reset_promise, self._run))
+            else:
+                self._writer.write(_FILE, partial(save_reset_promise, self._run, timeout_ms))
+        except OSError as error:
+            text = (
+                f"Cannot write {self._run / _FILE}: {error.strerror}. If the heartbeat daemon crashes, reboot the "
+                "machine instead of restarting the daemon"
+            )
+            self._note(Note("error", "watchdog.not_saved", text))
 
     def node_left(self) -> None:
         """Disarm the watchdog after this node has left the cluster cleanly.
@@ -113,7 +128,7 @@ class WatchdogFeeder:
             self._watchdog.disarm()
             self._watchdog = None
             if self._node.resets_itself:
-                clear_reset_promise(self._run)
+                self._record(None)
         self.close()
 
     def close(self) -> None:
@@ -161,7 +176,7 @@ class WatchdogFeeder:
         before_ms = self.resets_after_ms
         announced_ms = max(before_ms, due_ms)
         if self._node.resets_itself:
-            save_reset_promise(self._run, announced_ms)
+            self._record(announced_ms)
         timeout_ms = (watchdog.set_timeout(due_ms // 1000) or 0) * 1000
         if self._node.resets_itself and timeout_ms > announced_ms:
             # The driver has rounded up, and the peers must learn of that timeout first.
