@@ -38,6 +38,8 @@ A node cannot store changes while it rewrites cib.xml. Staggering the rewrites k
 """
 INPUTS_S = 2.0
 """The delay before scrubbing a new secret, because a scheduler input that contains it may still be written."""
+LISTING_S = 5.0
+"""How long a client waits for the list of conflicting copies, which is read after all queued writes."""
 REFUSED_S = 5.0
 """The delay before retrying a failed disk write."""
 
@@ -81,6 +83,7 @@ class Persistence:
         self._last_change = 0.0
         self._spread = 1.0
         self._is_closed = False
+        self._is_listing_overdue = False
 
         self._old_values = SecretScrubber(directory, directory.parent / "pengine")
         self._looked_for = frozenset[Pair]()
@@ -96,8 +99,19 @@ class Persistence:
         self._thread.put(partial(self._perform, effect), self._performed, self._broken)
 
     async def divergences(self) -> tuple[Divergence, ...]:
-        """Return the saved conflicting copies of the CIB, newest first."""
-        return await self._thread.do(lambda: tuple(map(self._as_divergence, self._store.divergences())))
+        """Return the saved conflicting copies of the CIB, newest first. Raise CibError if the disk is bad."""
+        if not self._is_listing_overdue:
+            with suppress(TimeoutError):
+                return await asyncio.wait_for(self._thread.do(self._list_divergences), LISTING_S)
+            self._is_listing_overdue = True
+            self._thread.put(lambda: None, self._disk_responded, self._broken)
+        raise CibError(f"cannot list the conflicting copies of the CIB: {self._directory} is not responding")
+
+    def _list_divergences(self) -> tuple[Divergence, ...]:
+        return tuple(map(self._as_divergence, self._store.divergences()))
+
+    def _disk_responded(self, _result: None) -> None:
+        self._is_listing_overdue = False
 
     async def close(self) -> None:
         """Finish the queued operations and bring cib.xml up to date, logging an error if that fails."""

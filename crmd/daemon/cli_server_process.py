@@ -62,6 +62,8 @@ class ToolsProcess(HelperProcess):
                 )
                 self._note(Note("warning", "tools.start_failed", text))
             await asyncio.sleep(PAUSE_S)
+            with suppress(OSError):  # Wait here while /run is stalled, instead of blocking the loop in the next round.
+                await asyncio.to_thread(self._path.unlink)
 
 
 @contextmanager

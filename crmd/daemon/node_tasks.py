@@ -11,7 +11,6 @@ import os
 import pwd
 import shlex
 import signal
-import tempfile
 import zlib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -158,9 +157,9 @@ class NodeTasks:
         Output goes to files, because background children could hold a pipe open.
         """
         self._running += 1
-        out = tempfile.TemporaryFile()  # noqa: SIM115 - it is read later
+        out = _output_file()
         try:
-            with os.fdopen(os.memfd_create("given"), "w+b") as taken, tempfile.TemporaryFile() as err:
+            with os.fdopen(os.memfd_create("given"), "w+b") as taken, _output_file() as err:
                 taken.write(given)
                 taken.seek(0)
                 process = await asyncio.create_subprocess_exec(
@@ -177,6 +176,11 @@ class NodeTasks:
             self._running -= 1
         code = process.returncode or 0
         return _CommandResult(code if code >= 0 else 128 - code, out, said)
+
+
+def _output_file() -> IO[bytes]:
+    """Return a file in memory. With a file in /tmp, a stalled disk would block the controller."""
+    return os.fdopen(os.memfd_create("output"), "w+b")
 
 
 async def _wait_within_limits(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:

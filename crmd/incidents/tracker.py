@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import partial
 
 import msgspec
 
@@ -16,6 +17,7 @@ from crmd.incidents.operation_timings import Starts
 from crmd.incidents.outage_detection import IncidentBuilder, UnfinishedIncidents
 from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.storage import IncidentFiles
+from ipc.files.background_writer import BackgroundWriter
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
 from pengine.causes.incident_events import Result
@@ -27,6 +29,9 @@ PAUSE_FACTOR = 10
 """While changes keep arriving, the pause between queries is this multiple of the last query's duration."""
 ALIVE_S = 60.0
 """The interval for recording that this node is running. It bounds the start of an outage if all nodes crash."""
+WAITING_MAX = 256
+"""The maximum number of queued writes of ended incidents. Further incidents are lost."""
+CLOSE_S = 0.5
 PRUNE_ABOVE = 256
 """The least number of operation timings at which those of deleted resources are dropped."""
 
@@ -57,6 +62,7 @@ class IncidentTracker:
         self._recorder = IncidentRecorder(node, deadtime_ms)
         self._changed = asyncio.Event()
         self._reported: dict[str, tuple[str, bool]] | None = None
+        self._writer = BackgroundWriter(WAITING_MAX)
         self._written = b""
         self._starts = Starts(_wall_ms() // 1000)
         self._prune_above = PRUNE_ABOVE
@@ -73,6 +79,12 @@ class IncidentTracker:
 
     async def run(self) -> None:
         """Load the saved state, then update and store incidents after each change, until cancelled."""
+        try:
+            await self._track()
+        finally:
+            self._writer.wait(CLOSE_S)
+
+    async def _track(self) -> None:
         kept, alive_at = await asyncio.to_thread(self._files.unfinished)
         chronicle = IncidentBuilder(self._node, kept or UnfinishedIncidents(_wall_ms()), alive_at)
         if (starts := await asyncio.to_thread(self._files.starts)) is not None:
@@ -82,7 +94,7 @@ class IncidentTracker:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), ALIVE_S)
             if not self._changed.is_set():
-                await self._keep([], chronicle if looked else None)
+                self._keep([], chronicle if looked else None)
                 if self._recorder.state is not None and self._recorder.state.idle and not chronicle.untraced:
                     await self._query(Trace((), forget_before=_wall_ms() - int(ALIVE_S * 1000)))
                 continue
@@ -113,7 +125,7 @@ class IncidentTracker:
                 )
             return False
         self._alert_on_changes(seen.services, seen.state, is_dc=state.dc == self._node)
-        await self._keep([msgspec.json.encode(each) for each in ended], chronicle)
+        self._keep([msgspec.json.encode(each) for each in ended], chronicle)
         if seen.results:
             self._prune_starts()
             await asyncio.to_thread(self._keep_starts, seen.results)
@@ -128,7 +140,7 @@ class IncidentTracker:
                 text = f"the cause of an incident could not be determined: {answer.trouble}"
                 self._counted.log("trace", Note("warning", "incidents.untraced", text))
             if answer.causes:
-                await self._keep([msgspec.json.encode(each) for each in chronicle.traced(answer.causes)], chronicle)
+                self._keep([msgspec.json.encode(each) for each in chronicle.traced(answer.causes)], chronicle)
 
     def _prune_starts(self) -> None:
         """Drop the timings of deleted resources, but only once the timings have doubled, as this reads the CIB."""
@@ -138,8 +150,8 @@ class IncidentTracker:
 
     def _keep_starts(self, results: Sequence[Result]) -> None:
         if self._starts.record(results):
-            with suppress(OSError):  # `_keep` logs disk errors.
-                self._files.keep_starts(self._starts)
+            copy = msgspec.json.decode(msgspec.json.encode(self._starts), type=Starts)
+            self._writer.submit(partial(self._files.keep_starts, copy), "starts")
 
     def _alert_on_changes(self, services: Sequence[Service], state: str, *, is_dc: bool) -> None:
         """Send alerts for services whose state has changed, if this node is the DC.
@@ -151,8 +163,8 @@ class IncidentTracker:
             changed = [each for each in services if before.get(each.name, ("runs", True)) != self._reported[each.name]]
             self._send_alerts([service_event(each, state) for each in changed])
 
-    async def _keep(self, ended: list[bytes], chronicle: IncidentBuilder | None) -> None:
-        """Save the ended and open incidents to disk.
+    def _keep(self, ended: list[bytes], chronicle: IncidentBuilder | None) -> None:
+        """Save the ended and open incidents in the background, so that a stalled disk delays no alert.
 
         Nothing is saved while `chronicle` is None, which means that the service states have not been received since
         startup.
@@ -160,12 +172,22 @@ class IncidentTracker:
         if chronicle is None:
             return
         unfinished = msgspec.json.encode(chronicle.unfinished)
-        try:
-            await asyncio.to_thread(self._files.keep, ended, unfinished if unfinished != self._written else None)
-            self._written = unfinished
-        except OSError as error:
-            self._written = b""
-            self._counted.log("disk", Note("info", "incidents.lost", f"cannot save the incident records: {error}"))
+        loop = asyncio.get_running_loop()
+
+        def write() -> None:
+            try:
+                self._files.keep(ended, unfinished if unfinished != self._written else None)
+                self._written = unfinished
+            except OSError as error:
+                self._written = b""
+                with suppress(RuntimeError):  # The event loop has closed.
+                    loop.call_soon_threadsafe(self._log_loss, str(error))
+
+        if not self._writer.submit(write, None if ended else "open"):
+            self._log_loss("the disk is not responding")
+
+    def _log_loss(self, reason: str) -> None:
+        self._counted.log("disk", Note("info", "incidents.lost", f"cannot save the incident records: {reason}"))
 
 
 def _wall_ms() -> int:
