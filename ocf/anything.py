@@ -20,7 +20,7 @@ from ocf.lib import process_search
 from ocf.lib.process_search import Entry
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
-from ocf.state_file import head_of, read_state, try_write_state, write_state
+from ocf.state_file import discard_state, head_of, read_state, try_write_state, write_state
 
 _EARLY_EXIT_S = 0.3
 """How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
@@ -281,8 +281,8 @@ def _stop(call: Call) -> Exit:
     _terminate(call, process)
     # A pid file that names another process belongs to another service.
     if processes.pid_in(_pidfile(call)) in [each.pid for each in (process, noted) if each is not None]:
-        _pidfile(call).unlink(missing_ok=True)
-    _state(call).unlink(missing_ok=True)
+        discard_state(_pidfile(call))
+    discard_state(_state(call))
     return Exit.OK
 
 

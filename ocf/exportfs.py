@@ -21,7 +21,7 @@ from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.mounts import unescape
 from ocf.lib.system_config_files import rows
-from ocf.state_file import read_state, write_state
+from ocf.state_file import discard_state, read_state, write_state
 
 _PROGRAM = "exportfs"
 _KERNEL = Path("/proc/fs/nfsd")
@@ -222,7 +222,7 @@ def _stop(call: Call) -> Exit:
     if present:
         _exportfs("-f")  # the kernel's export cache keeps the filesystem busy
         _release_locks(call, present, begun + call.limit_s - _RESERVE_S)
-    _state(call).unlink(missing_ok=True)
+    discard_state(_state(call))
     return Exit.OK
 
 

@@ -15,7 +15,7 @@ from ocf.lib import call_timeouts, process_search
 from ocf.lib.process_search import Entry
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
-from ocf.state_file import head_of, read_state, try_write_state, write_state
+from ocf.state_file import discard_state, head_of, read_state, try_write_state, write_state
 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
@@ -137,7 +137,7 @@ def _stop(call: Call) -> Exit:
     # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
     process_search.terminate(lambda: _all_processes(call), call.limit_s / 2, call.limit_s / 4)
     for ending in (*_PIDS.values(), "errors", "state"):
-        _file(call, ending).unlink(missing_ok=True)
+        discard_state(_file(call, ending))
     return Exit.OK
 
 

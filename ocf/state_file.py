@@ -32,6 +32,12 @@ def try_write_state(path: Path, text: str) -> None:
         write_state(path, text)
 
 
+def discard_state(path: Path) -> None:
+    """Delete a file that does not decide whether the resource runs. A read-only filesystem must not fail a stop."""
+    with contextlib.suppress(OSError):
+        path.unlink()
+
+
 def read_state(path: Path) -> str | None:
     """Return the content of a state file, or None if it does not exist. Raise AgentError if it cannot be read."""
     try:

@@ -12,7 +12,7 @@ from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import iproute, selinux
 from ocf.lib.netlink import Kernel, KernelInterface
 from ocf.lib.virtual_mac_probe import MacProbeResult, Neighbour, probe_mac
-from ocf.state_file import read_state, write_state
+from ocf.state_file import discard_state, read_state, write_state
 
 _MAC = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", re.IGNORECASE)
 _NAME = re.compile(r"[^\s/:]{1,15}")
@@ -201,7 +201,7 @@ def _stop(call: Call) -> Exit:
         for name in changed.split():
             with contextlib.suppress(OSError):
                 _setting(call.text("nic"), name).write_text("0", encoding="ascii")
-        _parent_settings_file(call).unlink(missing_ok=True)
+        discard_state(_parent_settings_file(call))
     return Exit.OK
 
 

@@ -13,6 +13,7 @@ import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from ipc.files.background_writer import DISK_ERRORS
 from ipc.files.node_directories import NodeDirectories
 
 BEFORE = (
@@ -125,6 +126,17 @@ def _read(path: Path) -> str:
         return ""
 
 
+@contextlib.contextmanager
+def _unless_disk_is_bad() -> Iterator[None]:
+    """Ignore a full or read-only /run, which must not fail a start or stop. A later monitor writes the drop-in."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno not in DISK_ERRORS:
+            raise
+
+
+@_unless_disk_is_bad()
 def _write(path: Path, text: str) -> None:
     if _read(path) == text:
         return
@@ -135,6 +147,7 @@ def _write(path: Path, text: str) -> None:
     new.replace(path)
 
 
+@_unless_disk_is_bad()
 def _remove(path: Path) -> None:
     path.unlink(missing_ok=True)
     with contextlib.suppress(OSError):  # The directory is missing or not empty.

@@ -24,7 +24,7 @@ from ocf.lib.http_client import PageError, fetch
 from ocf.lib.process_search import Entry
 from ocf.lib.run_program import run
 from ocf.processes import Process
-from ocf.state_file import read_state, try_write_state
+from ocf.state_file import discard_state, read_state, try_write_state
 
 _FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
 _MASTER_TITLE = "nginx: master process "
@@ -181,11 +181,11 @@ def stop(call: Call, server: Server) -> Exit:
         if processes.end([found.main], steps):
             fail(Exit.GENERIC, f"process {found.main.pid} is still running after SIGKILL")
         if processes.pid_in(found.pidfile) == found.main.pid:
-            found.pidfile.unlink(missing_ok=True)
+            discard_state(found.pidfile)
     _terminate_workers(call, server, sessions)
-    _session_state(call, server).unlink(missing_ok=True)
-    _state(call, server).unlink(missing_ok=True)
-    _logs_state(call, server).unlink(missing_ok=True)
+    discard_state(_session_state(call, server))
+    discard_state(_state(call, server))
+    discard_state(_logs_state(call, server))
     return Exit.OK
 
 
