@@ -21,7 +21,7 @@ _DATA_DIRECTORIES = ("pgdata", "datadir", "rundir")
 _ABORTED = frozenset({"emergency_ro", "shutdown", "abort"})
 """Mount options with which ext4 shows that it rejects writes after an error. The mount can still be listed as `rw`."""
 _ALWAYS_READ_ONLY = ("iso9660", "squashfs", "erofs", "cramfs", "udf")
-_FREE_SPACE = advise("Delete files there, or enlarge the file system")
+FREE_SPACE = advise("Delete files there, or enlarge the file system")
 
 
 def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
@@ -48,8 +48,8 @@ def about_cluster_disks(cib: Path, log: Path) -> Iterator[Finding]:
         with suppress(OSError):
             disk = os.statvfs(directory)
             has_room = disk.f_bavail * disk.f_frsize >= _AMPLE_BYTES and disk.f_favail
-            if not has_room and (shortage := _shortage(disk)):
-                yield Finding.of(RISK, code, f"{directory} on {{}} {shortage}", cause, remedy=_FREE_SPACE)
+            if not has_room and (shortage := shortage_of(disk)):
+                yield Finding.of(RISK, code, f"{directory} on {{}} {shortage}", cause, remedy=FREE_SPACE)
 
 
 def _directories(probe: Operation) -> Iterator[str]:
@@ -72,10 +72,10 @@ def _check(probe: Operation, path: str, mount: Mount) -> Finding | None:
     if is_aborted or (is_read_only and _must_be_writable(probe, path, mount)):
         summary, cause = f"{subject} is read-only", "the kernel stopped all writes after an error" if is_aborted else ""
         return Finding.of(WRONG, "surroundings.disk-read-only", summary, cause, remedy=repair, resources=resources)
-    if is_read_only or not (shortage := _shortage(disk)):
+    if is_read_only or not (shortage := shortage_of(disk)):
         return None
     level = RISK if disk.f_bavail * disk.f_frsize >> 20 and (disk.f_favail or not disk.f_files) else WRONG
-    return Finding.of(level, "surroundings.disk-full", f"{subject} {shortage}", remedy=_FREE_SPACE, resources=resources)
+    return Finding.of(level, "surroundings.disk-full", f"{subject} {shortage}", remedy=FREE_SPACE, resources=resources)
 
 
 def _must_be_writable(probe: Operation, path: str, mount: Mount) -> bool:
@@ -85,7 +85,8 @@ def _must_be_writable(probe: Operation, path: str, mount: Mount) -> bool:
     return mount.directory == os.path.realpath(path) and not is_intended
 
 
-def _shortage(disk: os.statvfs_result) -> str:
+def shortage_of(disk: os.statvfs_result) -> str:
+    """Describe a lack of space or inodes, or return an empty string."""
     used = disk.f_blocks - disk.f_bfree
     if disk.f_blocks and used * 100 >= FULL_PERCENT * (used + disk.f_bavail):
         return f"is full ({disk.f_bavail * disk.f_frsize >> 20} MiB are free)"
