@@ -5,6 +5,8 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
@@ -128,3 +130,27 @@ def test_a_partial_write_keeps_the_previous_file(tmp_path: Path, monkeypatch) ->
 
     assert [note.event for note in problems] == ["run-directory.write"]
     assert opened(tmp_path).load()[0].head == SavedHead(5, STAMP, 7)
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+def test_outdated_records_are_not_trusted(tmp_path: Path, monkeypatch, is_repaired) -> None:
+    directory, node = opened(tmp_path), Node.ready()
+    directory.load()
+    node.run(operation("db", "stop"))
+    directory.save_resource(node.directory.resources["db"])
+    node.run(operation("db", "start"))
+
+    def write_to_a_full_disk(_descriptor, _content):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "write", write_to_a_full_disk)
+        directory.save_resource(node.directory.resources["db"])
+        directory.save_order(("db",))
+        directory.catch_up()
+    if is_repaired:
+        directory.catch_up()
+
+    recovered, _ = opened(tmp_path).load()
+    assert recovered.active_order == ("db",)
+    assert [record.unknown for record in recovered.resources] == [not is_repaired]
