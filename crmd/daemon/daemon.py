@@ -13,6 +13,7 @@ import sys
 import traceback
 import uuid
 from collections.abc import AsyncIterator, Coroutine
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from io import FileIO
 from pathlib import Path
@@ -100,6 +101,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes, node_options
+from ipc.files.background_writer import BackgroundWriter
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
@@ -120,6 +122,8 @@ MAX_BACKLOG = 10_000
 """The event queue length above which client requests are rejected. Other event sources limit themselves."""
 STILL_HERE_S = 1.0
 """The interval between liveness messages to the supervisor."""
+THREADS_MAX = 32
+"""The size of the thread pool. On a stalled disk, each background task that writes can occupy one thread."""
 CLOSE_S = 2.0
 """How long to wait at exit for the CIB store and the background tasks."""
 
@@ -151,6 +155,7 @@ class ControllerDaemon:
         self._leaving = False
         self._heartbeat_gone = False
         inputs = InputFiles(directories.state / "pengine")
+        self._writer = BackgroundWriter()
         self._start_state_pending = place.directories.start_state_pending
         self._core = _make_core(place, welcome, inputs.last_number())
         self._alerts = AlertDispatcher(welcome.node, directories, log.note)
@@ -369,7 +374,7 @@ class ControllerDaemon:
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
             case StartStateSettled():
-                self._start_state_pending.unlink(missing_ok=True)
+                self._writer.submit(self._start_state_pending.unlink, "start state")
             case FencingRecorded():
                 pass  # Alerts and incidents observe this effect in `_handle`.
             case ToClient(client, reply):
@@ -550,6 +555,7 @@ def _take_lock(directories: NodeDirectories) -> FileIO:
 
 async def _connect_and_serve(directories: NodeDirectories, log: NoteLog) -> int:
     _watch_children_by_pidfd()
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(THREADS_MAX))
     opening = asyncio.create_task(asyncio.to_thread(_open_store, directories))
     try:
         async with asyncio.timeout(WELCOME_S):
