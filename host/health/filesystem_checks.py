@@ -1,12 +1,10 @@
-"""Detects full, read-only or failing file systems that this node's services or cluster software use."""
+"""Detects full, read-only or failing file systems that this node's services use."""
 
 from __future__ import annotations
 
 import errno
 import os
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
-from pathlib import Path
 
 from lrmd.messages import Operation
 from manage.common.suggested_fix import advise
@@ -14,8 +12,6 @@ from manage.status.health_finding import RISK, WRONG, Finding
 from ocf.lib.mounts import Mount, mount_of, read_mounts
 
 FULL_PERCENT = 99
-CIB_DISK_FULL = "surroundings.cib-disk-full"
-_AMPLE_BYTES = 256 << 20
 _DATA_DIRECTORIES = ("pgdata", "datadir", "rundir")
 """Parameters that name a directory to which the service must write."""
 _ABORTED = frozenset({"emergency_ro", "shutdown", "abort"})
@@ -37,19 +33,6 @@ def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
             if mount is not None and mount.filesystem not in reported and (finding := _check(probe, path, mount)):
                 reported.add(mount.filesystem)
                 yield finding
-
-
-def about_cluster_disks(cib: Path, log: Path) -> Iterator[Finding]:
-    """Yield a finding for each of the cluster's own directories that is on a full file system."""
-    for directory, code, cause in (
-        (cib, CIB_DISK_FULL, "the node may fail to save configuration changes"),
-        (log, "surroundings.log-disk-full", "log messages may be lost"),
-    ):
-        with suppress(OSError):
-            disk = os.statvfs(directory)
-            has_room = disk.f_bavail * disk.f_frsize >= _AMPLE_BYTES and disk.f_favail
-            if not has_room and (shortage := shortage_of(disk)):
-                yield Finding.of(RISK, code, f"{directory} on {{}} {shortage}", cause, remedy=FREE_SPACE)
 
 
 def _directories(probe: Operation) -> Iterator[str]:

@@ -22,7 +22,8 @@ import msgspec
 from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
 from crmd.client import ClientError
-from host.health.filesystem_checks import CIB_DISK_FULL, about_cluster_disks, about_disks
+from host.health.cluster_directories import ALSO_REPORTED_BY_DAEMON, about_cluster_disks
+from host.health.filesystem_checks import about_disks
 from host.health.remote_node_port_check import about_port
 from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
@@ -105,7 +106,7 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
 
 
 def _is_reported(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
-    if finding.code == CIB_DISK_FULL:
+    if finding.code in ALSO_REPORTED_BY_DAEMON:
         return any((each.code, each.node) == ("machines.disk", node) for each in told)
     return "report" in finding.facts and any(finding.facts == each.facts for each in told)
 
@@ -218,7 +219,7 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
     here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
     yield from map(Observation, about_disks(here))
     directories = NodeDirectories.from_environment()
-    yield from map(Observation, about_cluster_disks(directories.cib, log_of(directories).parent))
+    yield from map(Observation, about_cluster_disks(directories.cib, log_of(directories).parent, directories.run))
 
 
 def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, MachineAddress]]:
